@@ -20,6 +20,7 @@ use crate::request::{
     Subscription, by_topic,
 };
 use crate::state::Groups;
+use crate::table::GroupTable;
 
 /// How much a group is used. The liveliest groups sort first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,83 +66,87 @@ pub struct GroupFigures {
     pub outdated: BTreeSet<TopicPartition>,
 }
 
-/// Lists the groups in one of these states, by name. An empty list means all states.
-pub(crate) fn list(groups: &Groups, states: &[GroupState]) -> Vec<ListedGroup> {
-    let wanted = |state: GroupState| states.is_empty() || states.contains(&state);
-    let listed = groups.table.iter().map(|(name, group)| ListedGroup {
-        group: name.to_string(),
-        kind: group.kind(),
-        state: group.state(),
-        epoch: group.epoch(),
-        protocol_type: group.classic.protocol_type().to_owned(),
-        members: group.count(),
-    });
-    let mut listed: Vec<_> = listed.filter(|group| wanted(group.state)).collect();
-    listed.sort_by(|a, b| a.group.cmp(&b.group));
-    listed
-}
-
-/// Describes one group, without its lag.
-pub(crate) fn describe(
-    groups: &mut Groups,
-    name: &str,
-    context: &GroupContext<'_>,
-) -> Result<DescribedGroup, GroupError> {
-    crate::limits::check_group(name)?;
-    let unknown = || GroupError::UnknownGroup { group: name.to_owned() };
-    let group = groups.table.get_mut(name).ok_or_else(unknown)?;
-    let commits_per_minute = group.figures.commits_per_minute(context.now);
-    let stall_ms = group.figures.stall(context.now).as_millis();
-    let described = |(id, member): (&Name, &Member)| describe_member(id, member, context);
-    let assignor = group.stored.as_ref().map(|stored| stored.assignor.clone());
-    let members = group.members.iter().map(described);
-    let mut former = former_topics(group, context.topics);
-    former.retain(|topic| context.topics.name_of(*topic).is_some());
-    let has_pending = groups.pending_offsets.count(name) > 0;
-    let unused_ms = |time| group.unused_ms(time).filter(|_| !has_pending).unwrap_or(0);
-    Ok(DescribedGroup {
-        group: name.to_owned(),
-        kind: group.kind(),
-        state: group.state(),
-        epoch: group.epoch(),
-        assignor: assignor.unwrap_or_default(),
-        protocol_type: group.classic.protocol_type().to_owned(),
-        members: members.chain(group.describe_classic(context)).collect(),
-        offsets: group.describe_offsets(context.topics),
-        former_topics: former.into_iter().collect(),
-        unused_ms: context.expiry_time().map(unused_ms),
-        rebalances: group.figures.rebalances,
-        stall_ms: u64::try_from(stall_ms).unwrap_or(u64::MAX),
-        commits_per_minute,
-        hidden_topics: 0,
-    })
-}
-
-/// The figures of all groups.
-pub(crate) fn figures(groups: &Groups, context: &GroupContext<'_>) -> Vec<GroupFigures> {
-    let figures = |(name, group): (&Name, &Group)| {
-        let read = group.read_partitions(&group.classic_owners(context.topics), context.topics);
-        let former = former_topics(group, context.topics);
-        let is_read_here = |at: &TopicPartition| {
-            !former.contains(&at.topic) && !group.is_at_source(*at, context.topics)
-        };
-        let read: Partitions = read.iter().filter(is_read_here).collect();
-        let committed = |at| (at, group.committed(at).map_or(Offset::NONE, |it| it.offset));
-        let progress = || read.iter().filter_map(|at| group.progress(at)).collect();
-        GroupFigures {
-            group: Arc::clone(name),
+impl GroupTable {
+    /// Lists the groups in one of these states, by name. An empty list means all states.
+    pub(crate) fn list(&self, states: &[GroupState]) -> Vec<ListedGroup> {
+        let wanted = |state: GroupState| states.is_empty() || states.contains(&state);
+        let listed = self.iter().map(|(name, group)| ListedGroup {
+            group: name.to_string(),
+            kind: group.kind(),
             state: group.state(),
-            activity: Activity::of(group, context.wall),
+            epoch: group.epoch(),
+            protocol_type: group.classic.protocol_type().to_owned(),
             members: group.count(),
+        });
+        let mut listed: Vec<_> = listed.filter(|group| wanted(group.state)).collect();
+        listed.sort_by(|a, b| a.group.cmp(&b.group));
+        listed
+    }
+
+    /// The figures of all groups.
+    pub(crate) fn figures(&self, context: &GroupContext<'_>) -> Vec<GroupFigures> {
+        let figures = |(name, group): (&Name, &Group)| {
+            let read = group.read_partitions(&group.classic_owners(context.topics), context.topics);
+            let former = former_topics(group, context.topics);
+            let is_read_here = |at: &TopicPartition| {
+                !former.contains(&at.topic) && !group.is_at_source(*at, context.topics)
+            };
+            let read: Partitions = read.iter().filter(is_read_here).collect();
+            let committed = |at| (at, group.committed(at).map_or(Offset::NONE, |it| it.offset));
+            let progress = || read.iter().filter_map(|at| group.progress(at)).collect();
+            GroupFigures {
+                group: Arc::clone(name),
+                state: group.state(),
+                activity: Activity::of(group, context.wall),
+                members: group.count(),
+                rebalances: group.figures.rebalances,
+                stall: group.figures.stall(context.now),
+                commits: group.figures.commits,
+                offsets: read.iter().map(committed).collect(),
+                queue: group.is_queue().then(progress),
+                outdated: read.iter().filter(|at| group.is_outdated(*at, context.topics)).collect(),
+            }
+        };
+        self.iter().map(figures).collect()
+    }
+}
+
+impl Groups {
+    /// Describes one group, without its lag.
+    pub(crate) fn describe(
+        &mut self,
+        name: &str,
+        context: &GroupContext<'_>,
+    ) -> Result<DescribedGroup, GroupError> {
+        crate::limits::check_group(name)?;
+        let unknown = || GroupError::UnknownGroup { group: name.to_owned() };
+        let group = self.table.get_mut(name).ok_or_else(unknown)?;
+        let commits_per_minute = group.figures.commits_per_minute(context.now);
+        let stall_ms = group.figures.stall(context.now).as_millis();
+        let described = |(id, member): (&Name, &Member)| describe_member(id, member, context);
+        let assignor = group.stored.as_ref().map(|stored| stored.assignor.clone());
+        let members = group.members.iter().map(described);
+        let mut former = former_topics(group, context.topics);
+        former.retain(|topic| context.topics.name_of(*topic).is_some());
+        let has_pending = self.pending_offsets.count(name) > 0;
+        let unused_ms = |time| group.unused_ms(time).filter(|_| !has_pending).unwrap_or(0);
+        Ok(DescribedGroup {
+            group: name.to_owned(),
+            kind: group.kind(),
+            state: group.state(),
+            epoch: group.epoch(),
+            assignor: assignor.unwrap_or_default(),
+            protocol_type: group.classic.protocol_type().to_owned(),
+            members: members.chain(group.describe_classic(context)).collect(),
+            offsets: group.describe_offsets(context.topics),
+            former_topics: former.into_iter().collect(),
+            unused_ms: context.expiry_time().map(unused_ms),
             rebalances: group.figures.rebalances,
-            stall: group.figures.stall(context.now),
-            commits: group.figures.commits,
-            offsets: read.iter().map(committed).collect(),
-            queue: group.is_queue().then(progress),
-            outdated: read.iter().filter(|at| group.is_outdated(*at, context.topics)).collect(),
-        }
-    };
-    groups.table.iter().map(figures).collect()
+            stall_ms: u64::try_from(stall_ms).unwrap_or(u64::MAX),
+            commits_per_minute,
+            hidden_topics: 0,
+        })
+    }
 }
 
 impl Group {

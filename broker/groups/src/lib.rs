@@ -7,10 +7,9 @@
 //! applying records, both live and when loading. Sessions, drain timers, waiting requests and
 //! counters restart with each load.
 //!
-//! The state is in `state`, `table` and `group`. The rules are functions that read it and write
-//! records: `membership` and `rebalance` for consumers and workers, `classic` for Kafka's classic
-//! protocol, `offsets`, `copied_offsets` and `pending_offsets` for commits, and `queue` for saves.
-//! `shard_state` passes each request to its rule, and `round` completes them together.
+//! The state is in `state`, `table` and `group`. `rules` lists the types that read it and write
+//! records, one type for each subject. `shard_state` passes each request to its rule, and `round`
+//! completes the requests together.
 //!
 //! Invariants: a partition has at most one owner in a group, and gets a new one only after the old
 //! one has released it or was fenced; a commit is accepted only in its member's current epoch;
@@ -45,6 +44,7 @@ mod record;
 mod replaced_topics;
 mod request;
 mod round;
+mod rules;
 mod shard_state;
 mod shares;
 mod state;

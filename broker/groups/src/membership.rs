@@ -12,19 +12,16 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::MemberEpoch;
 
 use crate::assignor::assignor;
-use crate::classic::{make_consumer, plan_guests};
 use crate::error::GroupError;
 use crate::kind::Role;
-use crate::limits::{check_count, check_join_limits, check_named_group};
+use crate::limits::{check_count, check_named_group};
 use crate::member::Member;
-use crate::options::GroupContext;
 use crate::partitions::Partitions;
-use crate::queue::{existing_queue, make_queue};
 use crate::record::{Name, Record};
 use crate::request::{Heartbeat, HeartbeatAnswer, Subscription};
-use crate::state::Groups;
+use crate::rules::Membership;
 use crate::stored::{Current, StoredMember};
-use crate::subscription::{check_names, compile_pattern, keep_pattern, note_viewer};
+use crate::subscription::check_names;
 
 /// The maximum length of a member or instance id, in bytes.
 const MEMBER_BYTES_MAX: usize = 255;
@@ -61,313 +58,313 @@ pub(crate) enum EpochClaim {
     Previous,
 }
 
-/// Processes a heartbeat. Afterwards the member is in the group or removed from it. `advance`
-/// returns its assignment, once the targets of the round are known.
-pub(crate) fn enter(
-    groups: &mut Groups,
-    beat: &Heartbeat,
-    role: Role,
-    context: &GroupContext<'_>,
-) -> Result<Entered, GroupError> {
-    check_named_group(&beat.group)?;
-    check_role(groups, beat, role, context)?;
-    check_heartbeat(groups, beat)?;
-    let claim = match beat.epoch {
-        MemberEpoch::LEAVE => return Ok(Entered::Left(leave(groups, beat))),
-        MemberEpoch::LEAVE_FOR_A_WHILE => {
-            return leave_for_a_while(groups, beat, context).map(Entered::Left);
+impl Membership<'_> {
+    /// Processes a heartbeat. Afterwards the member is in the group or removed from it.
+    /// `Rebalances::advance` returns its assignment, once the targets of the round are known.
+    pub(crate) fn enter(&mut self, beat: &Heartbeat, role: Role) -> Result<Entered, GroupError> {
+        check_named_group(&beat.group)?;
+        self.check_role(beat, role)?;
+        self.check_heartbeat(beat)?;
+        let claim = match beat.epoch {
+            MemberEpoch::LEAVE => return Ok(Entered::Left(self.leave(beat))),
+            MemberEpoch::LEAVE_FOR_A_WHILE => {
+                return self.leave_for_a_while(beat).map(Entered::Left);
+            }
+            MemberEpoch::JOIN => self.join(beat, role).map(|()| EpochClaim::Join)?,
+            epoch if epoch > MemberEpoch::JOIN => self.renew(beat)?,
+            epoch => return Err(invalid(beat, format!("{epoch} is not a member epoch"))),
+        };
+        self.groups.subscriptions(self.context).note_viewer(beat);
+        let group = self.groups.table.get_mut(beat.group.as_str());
+        if let Some(member) = group.and_then(|group| group.members.get_mut(beat.member.as_str())) {
+            member.is_share_consumer = role == Role::ShareConsumer;
         }
-        MemberEpoch::JOIN => join(groups, beat, role, context).map(|()| EpochClaim::Join)?,
-        epoch if epoch > MemberEpoch::JOIN => renew(groups, beat, context)?,
-        epoch => return Err(invalid(beat, format!("{epoch} is not a member epoch"))),
-    };
-    note_viewer(groups, beat, context.topics);
-    let group = groups.table.get_mut(beat.group.as_str());
-    if let Some(member) = group.and_then(|group| group.members.get_mut(beat.member.as_str())) {
-        member.is_share_consumer = role == Role::ShareConsumer;
+        Ok(Entered::Member(claim))
     }
-    Ok(Entered::Member(claim))
-}
 
-/// Checks that consumers stay out of queues, and workers out of other groups.
-fn check_role(
-    groups: &Groups,
-    beat: &Heartbeat,
-    role: Role,
-    context: &GroupContext<'_>,
-) -> Result<(), GroupError> {
-    if role == Role::Consumer {
-        return groups.refuse_queue(&beat.group);
+    /// Checks that consumers stay out of queues, and workers out of other groups.
+    fn check_role(&self, beat: &Heartbeat, role: Role) -> Result<(), GroupError> {
+        if role == Role::Consumer {
+            return self.groups.refuse_queue(&beat.group);
+        }
+        match self.groups.table.existing_queue(&beat.group, self.context) {
+            Err(GroupError::UnknownQueue { .. }) if role == Role::ShareConsumer => Ok(()),
+            found => found.map(drop),
+        }
     }
-    match existing_queue(groups, &beat.group, context) {
-        Err(GroupError::UnknownQueue { .. }) if role == Role::ShareConsumer => Ok(()),
-        found => found.map(drop),
-    }
-}
 
-/// Checks a heartbeat as far as possible without its group.
-fn check_heartbeat(groups: &Groups, beat: &Heartbeat) -> Result<(), GroupError> {
-    let names = std::iter::once(&beat.member).chain(&beat.instance);
-    for name in names {
-        if !(1..=MEMBER_BYTES_MAX).contains(&name.len()) {
-            let bytes = name.len();
-            let what = format!(
-                "member and instance ids must have 1 to {MEMBER_BYTES_MAX} bytes, this one has {bytes}"
-            );
+    /// Checks a heartbeat as far as possible without its group.
+    fn check_heartbeat(&self, beat: &Heartbeat) -> Result<(), GroupError> {
+        let names = std::iter::once(&beat.member).chain(&beat.instance);
+        for name in names {
+            if !(1..=MEMBER_BYTES_MAX).contains(&name.len()) {
+                let bytes = name.len();
+                let what = format!(
+                    "member and instance ids must have 1 to {MEMBER_BYTES_MAX} bytes, this one has {bytes}"
+                );
+                return Err(invalid(beat, what));
+            }
+        }
+        check_count(&beat.group, beat.owned.as_ref().map_or(0, Vec::len))?;
+        if let Some(names) = &beat.names {
+            check_names(&beat.group, names)?;
+        }
+        if let Some(name) = &beat.assignor
+            && assignor(name).is_none()
+        {
+            return Err(invalid(
+                beat,
+                format!("there is no assignor {name:?}; choose sticky or range"),
+            ));
+        }
+        let min = self.groups.options.session_timeout_ms_min;
+        let max = self.groups.options.session_timeout_ms_max;
+        let session = beat.session_timeout_ms;
+        if session != 0 && !(min..=max).contains(&session) {
+            let what = format!("session timeout {session} ms is not between {min} and {max} ms");
             return Err(invalid(beat, what));
         }
-    }
-    check_count(&beat.group, beat.owned.as_ref().map_or(0, Vec::len))?;
-    if let Some(names) = &beat.names {
-        check_names(&beat.group, names)?;
-    }
-    if let Some(name) = &beat.assignor
-        && assignor(name).is_none()
-    {
-        return Err(invalid(
-            beat,
-            format!("there is no assignor {name:?}; choose sticky or range"),
-        ));
-    }
-    let min = groups.options.session_timeout_ms_min;
-    let max = groups.options.session_timeout_ms_max;
-    let session = beat.session_timeout_ms;
-    if session != 0 && !(min..=max).contains(&session) {
-        let what = format!("session timeout {session} ms is not between {min} and {max} ms");
-        return Err(invalid(beat, what));
-    }
-    let drain = beat.drain_timeout_ms;
-    let max = groups.options.drain_timeout_ms_max;
-    if drain > max {
-        return Err(invalid(
-            beat,
-            format!("drain timeout {drain} ms is above the maximum, {max} ms"),
-        ));
-    }
-    Ok(())
-}
-
-fn join(
-    groups: &mut Groups,
-    beat: &Heartbeat,
-    role: Role,
-    context: &GroupContext<'_>,
-) -> Result<(), GroupError> {
-    if !beat.has_subscription() {
-        return Err(invalid(beat, "a joining member must send its subscription".to_owned()));
-    }
-    let group: Name = beat.group.as_str().into();
-    let id: Name = beat.member.as_str().into();
-    let stored = StoredMember {
-        instance: beat.instance.clone(),
-        client: beat.client.clone(),
-        session_timeout_ms: or_default(beat.session_timeout_ms, groups.options.session_timeout_ms),
-        drain_timeout_ms: or_default(beat.drain_timeout_ms, groups.options.drain_timeout_ms),
-        assignor: beat.assignor.clone(),
-        subscription: beat.subscription(&Subscription::default()),
-        classic_protocols: Vec::new(),
-    };
-    let guests = plan_guests(groups, &group, context)?;
-    if predecessor(groups, beat)?.is_none() {
-        check_join_limits(groups, beat, context)?;
-    }
-    // Compile the pattern last, after every check that can reject the join.
-    let pattern = compile_pattern(groups, &beat.group, &stored.subscription)?;
-    if role == Role::Consumer {
-        make_consumer(groups, &group, guests, context);
-    } else {
-        make_queue(groups, &group, context.wall);
-    }
-    // The predecessor may be among the new guests.
-    if let Some(before) = predecessor(groups, beat)? {
-        take_over(groups, &group, &before, &id);
-    }
-    store_member(groups, &group, &id, stored, context);
-    keep_pattern(groups, &group, &id, pattern);
-    Ok(())
-}
-
-/// Stores the properties of a joining member, and starts its session.
-pub(crate) fn store_member(
-    groups: &mut Groups,
-    group: &Name,
-    id: &Name,
-    stored: StoredMember,
-    context: &GroupContext<'_>,
-) {
-    if groups.member(group, id).is_none_or(|member| member.stored.as_ref() != Some(&stored)) {
-        groups.write(Record::Member(Arc::clone(group), Arc::clone(id), Some(stored)));
-        groups.change(group);
-    }
-    if let Some(member) = groups.member(group, id) {
-        member.touch(context.now);
-        member.reported = None;
-    }
-}
-
-/// The member that the joining one replaces: itself if it is known, or the absent static member
-/// with the same instance.
-fn predecessor(groups: &Groups, beat: &Heartbeat) -> Result<Option<Name>, GroupError> {
-    let Some(group) = groups.table.get(beat.group.as_str()) else { return Ok(None) };
-    let known = group.members.get_key_value(beat.member.as_str());
-    if let Some((id, member)) = known {
-        if member.instance() != beat.instance.as_deref() {
-            return Err(invalid(beat, "a member cannot change its instance id".to_owned()));
+        let drain = beat.drain_timeout_ms;
+        let max = self.groups.options.drain_timeout_ms_max;
+        if drain > max {
+            return Err(invalid(
+                beat,
+                format!("drain timeout {drain} ms is above the maximum, {max} ms"),
+            ));
         }
-        return Ok(Some(Arc::clone(id)));
+        Ok(())
     }
-    let Some(instance) = &beat.instance else { return Ok(None) };
-    let Some(holder) = group.instances.get(instance) else { return Ok(None) };
-    let Some(member) = group.members.get(holder) else { return Ok(None) };
-    if planted(Defect::TakeOverLiveInstance) {
-        return Ok(Some(Arc::clone(holder)));
-    }
-    // A static guest stops without leaving, so its successor cannot wait for that.
-    if !member.is_away() && !member.is_guest() {
-        return Err(GroupError::InstanceInUse {
-            group: beat.group.clone(),
-            instance: instance.clone(),
-            member: holder.to_string(),
-            timeout_ms: member.stored.as_ref().map_or(0, |stored| stored.session_timeout_ms),
-        });
-    }
-    Ok(Some(Arc::clone(holder)))
-}
 
-/// Transfers the partitions of the absent member `before`, which reads nothing at the moment.
-pub(crate) fn take_over(groups: &mut Groups, group: &Name, before: &Name, id: &Name) {
-    let Some(found) = groups.table.get(group) else { return };
-    let Some(known) = found.members.get(before) else { return };
-    if before == id && !known.is_away() {
-        return;
+    fn join(&mut self, beat: &Heartbeat, role: Role) -> Result<(), GroupError> {
+        if !beat.has_subscription() {
+            return Err(invalid(beat, "a joining member must send its subscription".to_owned()));
+        }
+        let group: Name = beat.group.as_str().into();
+        let id: Name = beat.member.as_str().into();
+        let options = &self.groups.options;
+        let stored = StoredMember {
+            instance: beat.instance.clone(),
+            client: beat.client.clone(),
+            session_timeout_ms: or_default(beat.session_timeout_ms, options.session_timeout_ms),
+            drain_timeout_ms: or_default(beat.drain_timeout_ms, options.drain_timeout_ms),
+            assignor: beat.assignor.clone(),
+            subscription: beat.subscription(&Subscription::default()),
+            classic_protocols: Vec::new(),
+        };
+        let guests = self.groups.guests(self.context).plan_guests(&group)?;
+        if self.predecessor(beat)?.is_none() {
+            self.groups.limits(self.context).check_join(beat)?;
+        }
+        // Compile the pattern last, after every check that can reject the join.
+        let mut subscriptions = self.groups.subscriptions(self.context);
+        let pattern = subscriptions.compile_pattern(&beat.group, &stored.subscription)?;
+        if role == Role::Consumer {
+            self.groups.guests(self.context).make_consumer(&group, guests);
+        } else {
+            self.groups.queues(self.context).make_queue(&group);
+        }
+        // The predecessor may be among the new guests.
+        if let Some(before) = self.predecessor(beat)? {
+            self.take_over(&group, &before, &id);
+        }
+        self.store_member(&group, &id, stored);
+        self.groups.subscriptions(self.context).keep_pattern(&group, &id, pattern);
+        Ok(())
     }
-    let target = known.target.clone();
-    // After damaged records were skipped, the absent member may list partitions that have a new
-    // owner.
-    let is_owned = |at: &_| found.is_owner(before, *at);
-    let current = Current {
-        epoch: MemberEpoch::JOIN,
-        previous: MemberEpoch::JOIN,
-        assigned: known.current.assigned.shared_with(&target).iter().filter(is_owned).collect(),
-        revoking: Partitions::NONE,
-    };
-    let stored = known.stored.clone();
-    if before != id {
-        groups.forget_member(group, before);
-        groups.write(Record::Member(Arc::clone(group), Arc::clone(id), stored));
-        groups.write(Record::Target(Arc::clone(group), Arc::clone(id), Some(target)));
-    }
-    groups.write(Record::Current(Arc::clone(group), Arc::clone(id), Some(current)));
-    groups.change(group);
-}
 
-fn renew(
-    groups: &mut Groups,
-    beat: &Heartbeat,
-    context: &GroupContext<'_>,
-) -> Result<EpochClaim, GroupError> {
-    let group: Name = beat.group.as_str().into();
-    let id: Name = beat.member.as_str().into();
-    let unknown =
-        || GroupError::UnknownMember { group: beat.group.clone(), member: beat.member.clone() };
-    let member = groups.member(&group, &id).ok_or_else(unknown)?;
-    let stored = member.stored.as_ref().ok_or_else(unknown)?;
-    // A subscription that was sent with the previous epoch may be older than the stored one. If
-    // they differ, the member has to join again with the one that it wants.
-    let claim = if beat.epoch == member.current.epoch {
-        EpochClaim::Current
-    } else if beat.epoch == member.current.previous
-        && !member.is_away()
-        && !beat.changes_subscription(stored)
-    {
-        EpochClaim::Previous
-    } else {
-        return Err(GroupError::FencedMemberEpoch {
-            group: beat.group.clone(),
-            member: beat.member.clone(),
-            found: beat.epoch,
-            current: member.current.epoch,
-        });
-    };
-    if claim == EpochClaim::Current {
-        update_subscription(groups, beat, &group, &id)?;
+    /// Stores the properties of a joining member, and starts its session.
+    pub(crate) fn store_member(&mut self, group: &Name, id: &Name, stored: StoredMember) {
+        let known = self.groups.member(group, id);
+        if known.is_none_or(|member| member.stored.as_ref() != Some(&stored)) {
+            self.groups.write(Record::Member(Arc::clone(group), Arc::clone(id), Some(stored)));
+            self.groups.change(group);
+        }
+        if let Some(member) = self.groups.member(group, id) {
+            member.touch(self.context.now);
+            member.reported = None;
+        }
     }
-    if let Some(member) = groups.member(&group, &id) {
-        member.touch(context.now);
-    }
-    Ok(claim)
-}
 
-/// Applies a changed subscription or assignor.
-fn update_subscription(
-    groups: &mut Groups,
-    beat: &Heartbeat,
-    group: &Name,
-    id: &Name,
-) -> Result<(), GroupError> {
-    let Some(stored) = groups.member(group, id).and_then(|member| member.stored.as_ref()) else {
-        return Ok(());
-    };
-    let changes_subscription = beat.changes_subscription(stored);
-    let changes_assignor = beat.assignor.is_some() && beat.assignor != stored.assignor;
-    if !changes_subscription && !changes_assignor {
-        return Ok(());
+    /// The member that the joining one replaces: itself if it is known, or the absent static member
+    /// with the same instance.
+    fn predecessor(&self, beat: &Heartbeat) -> Result<Option<Name>, GroupError> {
+        let Some(group) = self.groups.table.get(beat.group.as_str()) else { return Ok(None) };
+        let known = group.members.get_key_value(beat.member.as_str());
+        if let Some((id, member)) = known {
+            if member.instance() != beat.instance.as_deref() {
+                return Err(invalid(beat, "a member cannot change its instance id".to_owned()));
+            }
+            return Ok(Some(Arc::clone(id)));
+        }
+        let Some(instance) = &beat.instance else { return Ok(None) };
+        let Some(holder) = group.instances.get(instance) else { return Ok(None) };
+        let Some(member) = group.members.get(holder) else { return Ok(None) };
+        if planted(Defect::TakeOverLiveInstance) {
+            return Ok(Some(Arc::clone(holder)));
+        }
+        // A static guest stops without leaving, so its successor cannot wait for that.
+        if !member.is_away() && !member.is_guest() {
+            return Err(GroupError::InstanceInUse {
+                group: beat.group.clone(),
+                instance: instance.clone(),
+                member: holder.to_string(),
+                timeout_ms: member.stored.as_ref().map_or(0, |stored| stored.session_timeout_ms),
+            });
+        }
+        Ok(Some(Arc::clone(holder)))
     }
-    let mut next = stored.clone();
-    if changes_assignor {
-        next.assignor.clone_from(&beat.assignor);
-    }
-    let mut pattern = None;
-    if changes_subscription {
-        next.subscription = beat.subscription(&next.subscription);
-        pattern = compile_pattern(groups, &beat.group, &next.subscription)?;
-    }
-    groups.write(Record::Member(Arc::clone(group), Arc::clone(id), Some(next)));
-    keep_pattern(groups, group, id, pattern);
-    groups.change(group);
-    Ok(())
-}
 
-/// A missing member has already left.
-fn leave(groups: &mut Groups, beat: &Heartbeat) -> HeartbeatAnswer {
-    let group: Name = beat.group.as_str().into();
-    let id: Name = beat.member.as_str().into();
-    if groups.member(&group, &id).is_some() {
-        groups.forget_member(&group, &id);
-        groups.change(&group);
+    /// Transfers the partitions of the absent member `before`, which reads nothing at the moment.
+    pub(crate) fn take_over(&mut self, group: &Name, before: &Name, id: &Name) {
+        let Some(found) = self.groups.table.get(group) else { return };
+        let Some(known) = found.members.get(before) else { return };
+        if before == id && !known.is_away() {
+            return;
+        }
+        let target = known.target.clone();
+        // After damaged records were skipped, the absent member may list partitions that have a new
+        // owner.
+        let is_owned = |at: &_| found.is_owner(before, *at);
+        let current = Current {
+            epoch: MemberEpoch::JOIN,
+            previous: MemberEpoch::JOIN,
+            assigned: known.current.assigned.shared_with(&target).iter().filter(is_owned).collect(),
+            revoking: Partitions::NONE,
+        };
+        let stored = known.stored.clone();
+        if before != id {
+            self.groups.forget_member(group, before);
+            self.groups.write(Record::Member(Arc::clone(group), Arc::clone(id), stored));
+            self.groups.write(Record::Target(Arc::clone(group), Arc::clone(id), Some(target)));
+        }
+        self.groups.write(Record::Current(Arc::clone(group), Arc::clone(id), Some(current)));
+        self.groups.change(group);
     }
-    answer_to_leave(groups, beat)
-}
 
-fn leave_for_a_while(
-    groups: &mut Groups,
-    beat: &Heartbeat,
-    context: &GroupContext<'_>,
-) -> Result<HeartbeatAnswer, GroupError> {
-    let group: Name = beat.group.as_str().into();
-    let id: Name = beat.member.as_str().into();
-    let Some(member) = groups.member(&group, &id) else { return Ok(answer_to_leave(groups, beat)) };
-    if member.instance().is_none() {
-        let what =
-            "only a static member, which has an instance id, can leave temporarily".to_owned();
-        return Err(invalid(beat, what));
+    fn renew(&mut self, beat: &Heartbeat) -> Result<EpochClaim, GroupError> {
+        let group: Name = beat.group.as_str().into();
+        let id: Name = beat.member.as_str().into();
+        let unknown =
+            || GroupError::UnknownMember { group: beat.group.clone(), member: beat.member.clone() };
+        let member = self.groups.member(&group, &id).ok_or_else(unknown)?;
+        let stored = member.stored.as_ref().ok_or_else(unknown)?;
+        // A subscription that was sent with the previous epoch may be older than the stored one. If
+        // they differ, the member has to join again with the one that it wants.
+        let claim = if beat.epoch == member.current.epoch {
+            EpochClaim::Current
+        } else if beat.epoch == member.current.previous
+            && !member.is_away()
+            && !beat.changes_subscription(stored)
+        {
+            EpochClaim::Previous
+        } else {
+            return Err(GroupError::FencedMemberEpoch {
+                group: beat.group.clone(),
+                member: beat.member.clone(),
+                found: beat.epoch,
+                current: member.current.epoch,
+            });
+        };
+        if claim == EpochClaim::Current {
+            self.update_subscription(beat, &group, &id)?;
+        }
+        if let Some(member) = self.groups.member(&group, &id) {
+            member.touch(self.context.now);
+        }
+        Ok(claim)
     }
-    member.touch(context.now);
-    member.drain = None;
-    // The member no longer reads anything, so revoked partitions are released.
-    let current = Current {
-        epoch: MemberEpoch::LEAVE_FOR_A_WHILE,
-        previous: MemberEpoch::LEAVE_FOR_A_WHILE,
-        assigned: member.current.assigned.shared_with(&member.target),
-        revoking: Partitions::NONE,
-    };
-    groups.write(Record::Current(group, id, Some(current)));
-    Ok(answer_to_leave(groups, beat))
-}
 
-fn answer_to_leave(groups: &Groups, beat: &Heartbeat) -> HeartbeatAnswer {
-    let heartbeat_interval_ms = groups.options.heartbeat_interval_ms;
-    HeartbeatAnswer { epoch: beat.epoch, heartbeat_interval_ms, is_settled: true, target: None }
+    /// Applies a changed subscription or assignor.
+    fn update_subscription(
+        &mut self,
+        beat: &Heartbeat,
+        group: &Name,
+        id: &Name,
+    ) -> Result<(), GroupError> {
+        let Some(stored) = self.groups.member(group, id).and_then(|member| member.stored.as_ref())
+        else {
+            return Ok(());
+        };
+        let changes_subscription = beat.changes_subscription(stored);
+        let changes_assignor = beat.assignor.is_some() && beat.assignor != stored.assignor;
+        if !changes_subscription && !changes_assignor {
+            return Ok(());
+        }
+        let mut next = stored.clone();
+        if changes_assignor {
+            next.assignor.clone_from(&beat.assignor);
+        }
+        let mut pattern = None;
+        if changes_subscription {
+            next.subscription = beat.subscription(&next.subscription);
+            let mut subscriptions = self.groups.subscriptions(self.context);
+            pattern = subscriptions.compile_pattern(&beat.group, &next.subscription)?;
+        }
+        self.groups.write(Record::Member(Arc::clone(group), Arc::clone(id), Some(next)));
+        self.groups.subscriptions(self.context).keep_pattern(group, id, pattern);
+        self.groups.change(group);
+        Ok(())
+    }
+
+    /// A missing member has already left.
+    fn leave(&mut self, beat: &Heartbeat) -> HeartbeatAnswer {
+        let group: Name = beat.group.as_str().into();
+        let id: Name = beat.member.as_str().into();
+        if self.groups.member(&group, &id).is_some() {
+            self.groups.forget_member(&group, &id);
+            self.groups.change(&group);
+        }
+        self.answer_to_leave(beat)
+    }
+
+    fn leave_for_a_while(&mut self, beat: &Heartbeat) -> Result<HeartbeatAnswer, GroupError> {
+        let group: Name = beat.group.as_str().into();
+        let id: Name = beat.member.as_str().into();
+        let Some(member) = self.groups.member(&group, &id) else {
+            return Ok(self.answer_to_leave(beat));
+        };
+        if member.instance().is_none() {
+            let what =
+                "only a static member, which has an instance id, can leave temporarily".to_owned();
+            return Err(invalid(beat, what));
+        }
+        member.touch(self.context.now);
+        member.drain = None;
+        // The member no longer reads anything, so revoked partitions are released.
+        let current = Current {
+            epoch: MemberEpoch::LEAVE_FOR_A_WHILE,
+            previous: MemberEpoch::LEAVE_FOR_A_WHILE,
+            assigned: member.current.assigned.shared_with(&member.target),
+            revoking: Partitions::NONE,
+        };
+        self.groups.write(Record::Current(group, id, Some(current)));
+        Ok(self.answer_to_leave(beat))
+    }
+
+    fn answer_to_leave(&self, beat: &Heartbeat) -> HeartbeatAnswer {
+        let heartbeat_interval_ms = self.groups.options.heartbeat_interval_ms;
+        HeartbeatAnswer { epoch: beat.epoch, heartbeat_interval_ms, is_settled: true, target: None }
+    }
+
+    /// Fences members whose session has expired, or that did not release revoked partitions in
+    /// time.
+    pub(crate) fn expire_members(&mut self, processed_until: Monotonic) -> Vec<Fenced> {
+        let mut fenced = Vec::new();
+        for (name, group) in self.groups.table.iter() {
+            for (id, member) in &group.members {
+                if let Some(reason) = overdue(member, processed_until) {
+                    fenced.push(Fenced { group: Arc::clone(name), member: Arc::clone(id), reason });
+                }
+            }
+        }
+        // Sort them, so that equal histories write equal records.
+        fenced.sort_by(|a, b| (&a.group, &a.member).cmp(&(&b.group, &b.member)));
+        for Fenced { group, member, .. } in &fenced {
+            self.groups.forget_member(group, member);
+            self.groups.change(group);
+        }
+        fenced
+    }
 }
 
 impl Heartbeat {
@@ -383,26 +380,6 @@ fn invalid(beat: &Heartbeat, what: String) -> GroupError {
 
 const fn or_default(asked: u32, default: u32) -> u32 {
     if asked == 0 { default } else { asked }
-}
-
-/// Fences members whose session has expired, or that did not release revoked partitions in
-/// time.
-pub(crate) fn expire_members(groups: &mut Groups, processed_until: Monotonic) -> Vec<Fenced> {
-    let mut fenced = Vec::new();
-    for (name, group) in groups.table.iter() {
-        for (id, member) in &group.members {
-            if let Some(reason) = overdue(member, processed_until) {
-                fenced.push(Fenced { group: Arc::clone(name), member: Arc::clone(id), reason });
-            }
-        }
-    }
-    // Sort them, so that equal histories write equal records.
-    fenced.sort_by(|a, b| (&a.group, &a.member).cmp(&(&b.group, &b.member)));
-    for Fenced { group, member, .. } in &fenced {
-        groups.forget_member(group, member);
-        groups.change(group);
-    }
-    fenced
 }
 
 fn overdue(member: &Member, processed_until: Monotonic) -> Option<&'static str> {

@@ -6,300 +6,302 @@
 
 use std::sync::Arc;
 
-use thalweg_base::Monotonic;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 
-use crate::classic::check_classic_writer;
 use crate::error::GroupError;
 use crate::group::Group;
 use crate::limits::{
-    check_count, check_group, check_group_limit, check_named_group, check_offset_limit,
-    check_written, needs_upgrade, shortened,
+    check_count, check_group, check_named_group, check_offset_limit, check_written, needs_upgrade,
+    shortened,
 };
-use crate::options::{GroupContext, Topics};
 use crate::partitions::Partitions;
-use crate::queue::{follow_topic_names, forget_topic_names};
 use crate::record::{Name, Record};
 use crate::request::{Commit, CommitItem, CommittedOffset, DeleteOffsets, Each, FetchOffsets};
-use crate::state::Groups;
+use crate::rules::Commits;
 use crate::transaction::TransactionError;
 
 /// The stored leader epoch of a commit whose offset and epoch are both -1. It tells the commit from
 /// the empty entry of a topic that has replaced another one.
 const COMMITTED_NONE: LeaderEpoch = LeaderEpoch::new(-2);
 
-/// Commits offsets. Each partition succeeds or fails separately.
-pub(crate) fn commit(
-    groups: &mut Groups,
-    commit: &Commit,
-    context: &GroupContext<'_>,
-) -> Result<Each<()>, GroupError> {
-    let each = check_commit(groups, commit, false, context)?;
-    let mut name = None;
-    for (item, _) in commit.items.iter().zip(&each).filter(|(_, (_, checked))| checked.is_ok()) {
-        let name =
-            name.get_or_insert_with(|| groups.group_for_offsets(&commit.group, context.wall));
-        groups.write_offset(name, item.partition, stored_offset(item, context.wall), context);
-        // Older commits must not overwrite this offset when their transactions end.
-        groups.write_pending(name, item.partition, Vec::new());
-    }
-    Ok(each)
-}
-
-/// Checks the client and each offset of a commit.
-pub(crate) fn check_commit(
-    groups: &mut Groups,
-    commit: &Commit,
-    is_transactional: bool,
-    context: &GroupContext<'_>,
-) -> Result<Each<()>, GroupError> {
-    let check_name = if commit.is_strict { check_named_group } else { check_group };
-    check_name(&commit.group)?;
-    check_written(&commit.group, commit.items.len())?;
-    groups.refuse_queue(&commit.group)?;
-    check_classic_writer(groups, commit, is_transactional, context)?;
-    let known = groups.table.get(commit.group.as_str());
-    let mut stale = None;
-    match known {
-        // Before KIP-447, a transactional producer knows neither the member for which it
-        // commits, nor its epoch. With only an epoch, the commit is from a consumer that has
-        // lost its membership.
-        Some(_)
-            if is_transactional && commit.member.is_empty() && commit.epoch < MemberEpoch::JOIN => {
+impl Commits<'_> {
+    /// Commits offsets. Each partition succeeds or fails separately.
+    pub(crate) fn commit(&mut self, commit: &Commit) -> Result<Each<()>, GroupError> {
+        let each = self.check_commit(commit, false)?;
+        let wall = self.context.wall;
+        let mut name = None;
+        let accepted = commit.items.iter().zip(&each).filter(|(_, (_, checked))| checked.is_ok());
+        for (item, _) in accepted {
+            let name =
+                name.get_or_insert_with(|| self.groups.group_for_offsets(&commit.group, wall));
+            self.groups.write_offset(name, item.partition, stored_offset(item, wall), self.context);
+            // Older commits must not overwrite this offset when their transactions end.
+            self.groups.write_pending(name, item.partition, Vec::new());
         }
-        Some(group) => match check_writer(group, &commit.group, &commit.member, commit.epoch) {
-            // Kafka's clients repeat only automatic commits, and a transaction would be
-            // aborted. So check each partition.
-            Err(error @ GroupError::StaleMemberEpoch { .. })
-                if !commit.is_strict || is_transactional =>
+        Ok(each)
+    }
+
+    /// Checks the client and each offset of a commit.
+    pub(crate) fn check_commit(
+        &mut self,
+        commit: &Commit,
+        is_transactional: bool,
+    ) -> Result<Each<()>, GroupError> {
+        let check_name = if commit.is_strict { check_named_group } else { check_group };
+        check_name(&commit.group)?;
+        check_written(&commit.group, commit.items.len())?;
+        self.groups.refuse_queue(&commit.group)?;
+        self.groups.classic(self.context).check_writer(commit, is_transactional)?;
+        let known = self.groups.table.get(commit.group.as_str());
+        let mut stale = None;
+        match known {
+            // Before KIP-447, a transactional producer knows neither the member for which it
+            // commits, nor its epoch. With only an epoch, the commit is from a consumer that has
+            // lost its membership.
+            Some(_)
+                if is_transactional
+                    && commit.member.is_empty()
+                    && commit.epoch < MemberEpoch::JOIN => {}
+            Some(group) => match check_writer(group, &commit.group, &commit.member, commit.epoch) {
+                // Kafka's clients repeat only automatic commits, and a transaction would be
+                // aborted. So check each partition.
+                Err(error @ GroupError::StaleMemberEpoch { .. })
+                    if !commit.is_strict || is_transactional =>
+                {
+                    stale = Some(error);
+                }
+                checked => checked?,
+            },
+            None if commit.member.is_empty() => {
+                self.groups.limits(self.context).check_new_group(&commit.group)?;
+            }
+            None => return Err(unknown_member(&commit.group, &commit.member)),
+        }
+        if let Some(group) = known {
+            check_offset_limit(group, self.groups.pending_offsets.count(&commit.group), commit)?;
+        }
+        let mut each = Vec::with_capacity(commit.items.len());
+        for item in &commit.items {
+            let keeps =
+                |group: &Group| group.has_owned(&commit.member, item.partition, commit.epoch);
+            let outdated = stale.as_ref().filter(|_| !known.is_some_and(keeps));
+            let checked = match outdated {
+                Some(error) => Err(error.clone()),
+                None => self.check_item(known, commit, item),
+            };
+            each.push((item.partition, checked));
+        }
+        Ok(each)
+    }
+
+    /// Checks each start offset of a queue. The workers of a queue own no partitions.
+    pub(crate) fn check_start_offsets(&self, commit: &Commit) -> Each<()> {
+        let check = |item: &CommitItem| (item.partition, self.check_item(None, commit, item));
+        commit.items.iter().map(check).collect()
+    }
+
+    fn check_item(
+        &self,
+        group: Option<&Group>,
+        commit: &Commit,
+        item: &CommitItem,
+    ) -> Result<(), GroupError> {
+        let at = item.partition;
+        let name = || self.context.name_of_partition(at);
+        let facts = self.context.topics.with_id(at.topic).ok_or(GroupError::UnknownTopic { at })?;
+        let number = usize::try_from(at.partition.get()).unwrap_or(usize::MAX);
+        if number >= facts.partitions {
+            return Err(GroupError::UnknownPartition { name: name() });
+        }
+        // Earlier releases take only -1 for "no offset", and would give other negative offsets to
+        // Thalweg's own clients.
+        if item.offset < Offset::NONE && !commit.is_strict && !self.context.is_upgraded {
+            return Err(needs_upgrade(&commit.group, "an offset below -1"));
+        }
+        if item.offset < Offset::ZERO && commit.is_strict {
+            return Err(GroupError::InvalidRequest {
+                group: shortened(&commit.group),
+                what: format!("{}: offset {} is below 0", name(), item.offset),
+            });
+        }
+        let bytes = item.metadata.len();
+        let max = self.groups.options.metadata_bytes_max;
+        if bytes > max {
+            return Err(GroupError::MetadataTooLarge { name: name(), bytes, max });
+        }
+        if !commit.is_strict {
+            return Ok(());
+        }
+        if let Some(log_end) = self.context.topics.log_end(at)
+            && item.offset > log_end
+        {
+            return Err(GroupError::OffsetBeyondEnd { name: name(), offset: item.offset, log_end });
+        }
+        if planted(Defect::CommitNotOwned) {
+            return Ok(());
+        }
+        if let Some(group) = group
+            && !commit.member.is_empty()
+            && !group.is_owner(&commit.member, at)
+        {
+            return Err(GroupError::NotOwned {
+                name: name(),
+                member: commit.member.clone(),
+                epoch: commit.epoch,
+                group_epoch: group.epoch(),
+            });
+        }
+        Ok(())
+    }
+
+    /// Returns committed offsets, including negative ones. An unknown group has none.
+    pub(crate) fn fetch(
+        &mut self,
+        fetch: &FetchOffsets,
+    ) -> Result<Each<CommittedOffset>, GroupError> {
+        check_group(&fetch.group)?;
+        check_count(&fetch.group, fetch.partitions.as_ref().map_or(0, Vec::len))?;
+        // A deposed coordinator would miss the offsets of later transactions, whose input would be
+        // processed twice.
+        self.groups.needs_barrier |=
+            fetch.requires_stable && !self.groups.pending_offsets.is_empty();
+        let group = self.groups.table.get(fetch.group.as_str());
+        match group {
+            Some(group) => check_member(group, &fetch.group, &fetch.member, fetch.epoch)?,
+            None if fetch.member.is_empty() => {}
+            None => return Err(unknown_member(&fetch.group, &fetch.member)),
+        }
+        let committed = |at: TopicPartition| {
+            if fetch.requires_stable
+                && !self.groups.pending_offsets.list(&fetch.group, at).is_empty()
             {
-                stale = Some(error);
+                return Some(Err(TransactionError::UnstableOffset { at }.into()));
             }
-            checked => checked?,
-        },
-        None if commit.member.is_empty() => check_group_limit(groups, &commit.group, context)?,
-        None => return Err(unknown_member(&commit.group, &commit.member)),
-    }
-    if let Some(group) = known {
-        check_offset_limit(group, groups.pending_offsets.count(&commit.group), commit)?;
-    }
-    let mut each = Vec::with_capacity(commit.items.len());
-    for item in &commit.items {
-        let keeps = |group: &Group| group.has_owned(&commit.member, item.partition, commit.epoch);
-        let outdated = stale.as_ref().filter(|_| !known.is_some_and(keeps));
-        let checked = match outdated {
-            Some(error) => Err(error.clone()),
-            None => check_item(groups, known, commit, item, context),
+            last_commit(group?, at).map(Ok)
         };
-        each.push((item.partition, checked));
-    }
-    Ok(each)
-}
-
-pub(crate) fn check_item(
-    groups: &Groups,
-    group: Option<&Group>,
-    commit: &Commit,
-    item: &CommitItem,
-    context: &GroupContext<'_>,
-) -> Result<(), GroupError> {
-    let at = item.partition;
-    let facts = context.topics.with_id(at.topic).ok_or(GroupError::UnknownTopic { at })?;
-    let number = usize::try_from(at.partition.get()).unwrap_or(usize::MAX);
-    if number >= facts.partitions {
-        return Err(GroupError::UnknownPartition { name: context.name_of_partition(at) });
-    }
-    // Earlier releases take only -1 for "no offset", and would give other negative offsets to
-    // Thalweg's own clients.
-    if item.offset < Offset::NONE && !commit.is_strict && !context.is_upgraded {
-        return Err(needs_upgrade(&commit.group, "an offset below -1"));
-    }
-    if item.offset < Offset::ZERO && commit.is_strict {
-        return Err(GroupError::InvalidRequest {
-            group: shortened(&commit.group),
-            what: format!("{}: offset {} is below 0", context.name_of_partition(at), item.offset),
-        });
-    }
-    let bytes = item.metadata.len();
-    let max = groups.options.metadata_bytes_max;
-    if bytes > max {
-        return Err(GroupError::MetadataTooLarge {
-            name: context.name_of_partition(at),
-            bytes,
-            max,
-        });
-    }
-    if !commit.is_strict {
-        return Ok(());
-    }
-    if let Some(log_end) = context.topics.log_end(at)
-        && item.offset > log_end
-    {
-        return Err(GroupError::OffsetBeyondEnd {
-            name: context.name_of_partition(at),
-            offset: item.offset,
-            log_end,
-        });
-    }
-    if planted(Defect::CommitNotOwned) {
-        return Ok(());
-    }
-    if let Some(group) = group
-        && !commit.member.is_empty()
-        && !group.is_owner(&commit.member, at)
-    {
-        return Err(GroupError::NotOwned {
-            name: context.name_of_partition(at),
-            member: commit.member.clone(),
-            epoch: commit.epoch,
-            group_epoch: group.epoch(),
-        });
-    }
-    Ok(())
-}
-
-/// Returns committed offsets, including negative ones. An unknown group has none.
-pub(crate) fn fetch_offsets(
-    groups: &mut Groups,
-    fetch: &FetchOffsets,
-) -> Result<Each<CommittedOffset>, GroupError> {
-    check_group(&fetch.group)?;
-    check_count(&fetch.group, fetch.partitions.as_ref().map_or(0, Vec::len))?;
-    // A deposed coordinator would miss the offsets of later transactions, whose input would be
-    // processed twice.
-    groups.needs_barrier |= fetch.requires_stable && !groups.pending_offsets.is_empty();
-    let group = groups.table.get(fetch.group.as_str());
-    match group {
-        Some(group) => check_member(group, &fetch.group, &fetch.member, fetch.epoch)?,
-        None if fetch.member.is_empty() => {}
-        None => return Err(unknown_member(&fetch.group, &fetch.member)),
-    }
-    let committed = |at: TopicPartition| {
-        if fetch.requires_stable && !groups.pending_offsets.list(&fetch.group, at).is_empty() {
-            return Some(Err(TransactionError::UnstableOffset { at }.into()));
+        if let Some(partitions) = &fetch.partitions {
+            let offset = |at| (at, committed(at).unwrap_or(Ok(CommittedOffset::NONE)));
+            return Ok(partitions.iter().copied().map(offset).collect());
         }
-        last_commit(group?, at).map(Ok)
-    };
-    if let Some(partitions) = &fetch.partitions {
-        let offset = |at| (at, committed(at).unwrap_or(Ok(CommittedOffset::NONE)));
-        return Ok(partitions.iter().copied().map(offset).collect());
+        let known = group.into_iter().flat_map(|group| group.offsets.keys().copied());
+        let all: Partitions =
+            known.chain(self.groups.pending_offsets.partitions(&fetch.group)).collect();
+        Ok(all.iter().filter_map(|at| Some((at, committed(at)?))).collect())
     }
-    let known = group.into_iter().flat_map(|group| group.offsets.keys().copied());
-    let all: Partitions = known.chain(groups.pending_offsets.partitions(&fetch.group)).collect();
-    Ok(all.iter().filter_map(|at| Some((at, committed(at)?))).collect())
-}
 
-/// Deletes a group that has neither members nor pending offsets.
-pub(crate) fn delete(groups: &mut Groups, name: &str, now: Monotonic) -> Result<(), GroupError> {
-    check_group(name)?;
-    let has_just_ended = groups.ended.take(name, now);
-    let Some((name, group)) = groups.table.get_key_value(name) else {
-        let unknown = || GroupError::UnknownGroup { group: name.to_owned() };
-        return has_just_ended.then_some(()).ok_or_else(unknown);
-    };
-    if !group.is_empty() {
-        let members = group.named_members();
-        return Err(GroupError::NotEmpty { group: name.to_string(), members });
-    }
-    if groups.pending_offsets.count(name) > 0 {
-        return Err(TransactionError::PendingOffsets { group: name.to_string() }.into());
-    }
-    let name = Arc::clone(name);
-    let offsets: Partitions = group.offsets.keys().copied().collect();
-    for at in offsets.iter() {
-        groups.forget_saves(&name, at);
-        groups.write(Record::Offset(Arc::clone(&name), at, None));
-    }
-    forget_topic_names(groups, &name);
-    groups.forget_group(&name);
-    Ok(())
-}
-
-/// Deletes offsets of topics to which no live member is subscribed.
-pub(crate) fn delete_offsets(
-    groups: &mut Groups,
-    delete: &DeleteOffsets,
-    context: &GroupContext<'_>,
-) -> Result<Each<()>, GroupError> {
-    check_group(&delete.group)?;
-    check_written(&delete.group, delete.partitions.len())?;
-    let found = groups.table.get_key_value(delete.group.as_str());
-    let (name, group) =
-        found.ok_or_else(|| GroupError::UnknownGroup { group: delete.group.clone() })?;
-    let name = Arc::clone(name);
-    let subscribed = group.subscribed_topics(context.topics);
-    let is_read = |topic: TopicId| match &subscribed {
-        Some(subscribed) => subscribed.contains(&topic),
-        None => context.topics.name_of(topic).is_some(),
-    };
-    let mut each = Vec::with_capacity(delete.partitions.len());
-    for at in delete.partitions.iter().copied() {
-        if is_read(at.topic) {
-            let group = shortened(&delete.group);
-            let topic = context.name_of_topic(at.topic);
-            each.push((at, Err(GroupError::Subscribed { group, topic })));
-            continue;
-        }
-        groups.forget_offset(&name, at);
-        each.push((at, Ok(())));
-    }
-    follow_topic_names(groups, &name, context);
-    Ok(each)
-}
-
-/// Deletes the offsets that nobody has used for longer than the retention time: those of groups
-/// without members, and those of former topics. Nobody can use the offsets of a topic in the
-/// trash, so they stay.
-pub(crate) fn expire_offsets(groups: &mut Groups, expiry_time: TimestampMs, topics: &dyn Topics) {
-    let mut expired = Vec::new();
-    for (name, group) in groups.table.iter().filter(|(_, group)| !group.is_queue()) {
-        let kept = groups.options.retention_of(name);
-        let kept_ms = i64::try_from(kept.as_millis()).unwrap_or(i64::MAX);
-        let is_old = |time: TimestampMs| expiry_time.since(time) > kept_ms;
-        let mut has_pending = groups.pending_offsets.count(name) > 0;
-        if planted(Defect::ExpireWithPendingOffsets) {
-            has_pending = false;
-        }
-        let is_abandoned = !has_pending && group.empty_since(expiry_time).is_some_and(is_old);
-        // A live group may always have a pending offset in some other partition.
-        let is_left = |at: TopicPartition| {
-            group.departures.get(&at.topic).copied().is_some_and(is_old)
-                && groups.pending_offsets.list(name, at).is_empty()
+    /// Deletes a group that has neither members nor pending offsets.
+    pub(crate) fn delete_group(&mut self, name: &str) -> Result<(), GroupError> {
+        check_group(name)?;
+        let has_just_ended = self.groups.ended.take(name, self.context.now);
+        let Some((name, group)) = self.groups.table.get_key_value(name) else {
+            let unknown = || GroupError::UnknownGroup { group: name.to_owned() };
+            return has_just_ended.then_some(()).ok_or_else(unknown);
         };
-        for (at, offset) in &group.offsets {
-            let is_unused = is_old(offset.commit_time) && (is_abandoned || is_left(*at));
-            if is_unused && !topics.is_trashed(at.topic) {
-                expired.push((Arc::clone(name), *at));
+        if !group.is_empty() {
+            let members = group.named_members();
+            return Err(GroupError::NotEmpty { group: name.to_string(), members });
+        }
+        if self.groups.pending_offsets.count(name) > 0 {
+            return Err(TransactionError::PendingOffsets { group: name.to_string() }.into());
+        }
+        let name = Arc::clone(name);
+        let offsets: Partitions = group.offsets.keys().copied().collect();
+        for at in offsets.iter() {
+            self.groups.forget_saves(&name, at);
+            self.groups.write(Record::Offset(Arc::clone(&name), at, None));
+        }
+        self.groups.queues(self.context).forget_topic_names(&name);
+        self.groups.forget_group(&name);
+        Ok(())
+    }
+
+    /// Deletes offsets of topics to which no live member is subscribed.
+    pub(crate) fn delete_offsets(
+        &mut self,
+        delete: &DeleteOffsets,
+    ) -> Result<Each<()>, GroupError> {
+        check_group(&delete.group)?;
+        check_written(&delete.group, delete.partitions.len())?;
+        let found = self.groups.table.get_key_value(delete.group.as_str());
+        let (name, group) =
+            found.ok_or_else(|| GroupError::UnknownGroup { group: delete.group.clone() })?;
+        let name = Arc::clone(name);
+        let topics = self.context.topics;
+        let subscribed = group.subscribed_topics(topics);
+        let is_read = |topic: TopicId| match &subscribed {
+            Some(subscribed) => subscribed.contains(&topic),
+            None => topics.name_of(topic).is_some(),
+        };
+        let mut each = Vec::with_capacity(delete.partitions.len());
+        for at in delete.partitions.iter().copied() {
+            if is_read(at.topic) {
+                let group = shortened(&delete.group);
+                let topic = self.context.name_of_topic(at.topic);
+                each.push((at, Err(GroupError::Subscribed { group, topic })));
+                continue;
+            }
+            self.groups.forget_offset(&name, at);
+            each.push((at, Ok(())));
+        }
+        self.groups.queues(self.context).follow_topic_names(&name);
+        Ok(each)
+    }
+
+    /// Deletes the offsets that nobody has used for longer than the retention time: those of groups
+    /// without members, and those of former topics. Nobody can use the offsets of a topic in the
+    /// trash, so they stay.
+    pub(crate) fn expire_offsets(&mut self, expiry_time: TimestampMs) {
+        let mut expired = Vec::new();
+        for (name, group) in self.groups.table.iter().filter(|(_, group)| !group.is_queue()) {
+            let kept = self.groups.options.retention_of(name);
+            let kept_ms = i64::try_from(kept.as_millis()).unwrap_or(i64::MAX);
+            let is_old = |time: TimestampMs| expiry_time.since(time) > kept_ms;
+            let mut has_pending = self.groups.pending_offsets.count(name) > 0;
+            if planted(Defect::ExpireWithPendingOffsets) {
+                has_pending = false;
+            }
+            let is_abandoned = !has_pending && group.empty_since(expiry_time).is_some_and(is_old);
+            // A live group may always have a pending offset in some other partition.
+            let is_left = |at: TopicPartition| {
+                group.departures.get(&at.topic).copied().is_some_and(is_old)
+                    && self.groups.pending_offsets.list(name, at).is_empty()
+            };
+            for (at, offset) in &group.offsets {
+                let is_unused = is_old(offset.commit_time) && (is_abandoned || is_left(*at));
+                if is_unused && !self.context.topics.is_trashed(at.topic) {
+                    expired.push((Arc::clone(name), *at));
+                }
             }
         }
+        self.forget_all(expired);
     }
-    forget_all(groups, expired);
-}
 
-/// Deletes the offsets of deleted topics that cannot be restored.
-pub(crate) fn expire_topics(groups: &mut Groups, context: &GroupContext<'_>) {
-    if context.topics.may_be_incomplete() {
-        return;
+    /// Deletes the offsets of deleted topics that cannot be restored.
+    pub(crate) fn expire_topics(&mut self) {
+        if self.context.topics.may_be_incomplete() {
+            return;
+        }
+        let deleted =
+            self.groups.table.offset_topics.note_absent(self.context.topics, self.context.now);
+        if deleted.is_empty() {
+            return;
+        }
+        let is_gone = |at: &TopicPartition| deleted.contains(&at.topic);
+        let offsets = self.groups.table.iter().flat_map(|(name, group)| {
+            let gone = group.offsets.keys().copied().filter(is_gone);
+            gone.map(|at| (Arc::clone(name), at))
+        });
+        let gone = offsets.collect();
+        self.forget_all(gone);
     }
-    let deleted = groups.table.offset_topics.note_absent(context.topics, context.now);
-    if deleted.is_empty() {
-        return;
-    }
-    let is_gone = |at: &TopicPartition| deleted.contains(&at.topic);
-    let offsets = groups.table.iter().flat_map(|(name, group)| {
-        let gone = group.offsets.keys().copied().filter(is_gone);
-        gone.map(|at| (Arc::clone(name), at))
-    });
-    let gone = offsets.collect();
-    forget_all(groups, gone);
-}
 
-fn forget_all(groups: &mut Groups, mut offsets: Vec<(Name, TopicPartition)>) {
-    // Sort them, so that equal histories write equal records.
-    offsets.sort();
-    for (name, at) in offsets {
-        groups.forget_offset(&name, at);
+    fn forget_all(&mut self, mut offsets: Vec<(Name, TopicPartition)>) {
+        // Sort them, so that equal histories write equal records.
+        offsets.sort();
+        for (name, at) in offsets {
+            self.groups.forget_offset(&name, at);
+        }
     }
 }
 

@@ -13,54 +13,45 @@ use std::sync::Arc;
 use thalweg_protocol::TopicPartition;
 
 use crate::group::Group;
-use crate::options::{GroupContext, TopicChanges, TopicFacts};
-use crate::queue::follow_changed_topic_names;
+use crate::options::{TopicChanges, TopicFacts};
 use crate::record::{Name, Record};
 use crate::request::CommittedOffset;
-use crate::state::Groups;
+use crate::rules::ReplacedTopics;
 
-/// Makes groups continue with topics that have replaced deleted ones.
-pub(crate) fn follow_replaced_topics(
-    groups: &mut Groups,
-    changes: &TopicChanges,
-    context: &GroupContext<'_>,
-) {
-    follow_changed_topic_names(groups, changes, context);
-    let replaced = groups.table.offset_topics.replaced(changes, context.topics);
-    if replaced.is_empty() {
-        return;
-    }
-    let offsets = groups.table.iter().flat_map(|(name, group)| {
-        let old = group.offsets.keys().filter(|at| replaced.contains_key(&at.topic));
-        old.map(|at| (Arc::clone(name), *at))
-    });
-    let mut offsets: Vec<_> = offsets.collect();
-    // Sort them, so that equal histories write equal records.
-    offsets.sort();
-    for (name, at) in offsets {
-        if let Some(newer) = replaced.get(&at.topic) {
-            read_replacement(groups, &name, at, *newer, context);
+impl ReplacedTopics<'_> {
+    /// Makes groups continue with topics that have replaced deleted ones.
+    pub(crate) fn follow(&mut self, changes: &TopicChanges) {
+        self.groups.queues(self.context).follow_changed_topic_names(changes);
+        let replaced = self.groups.table.offset_topics.replaced(changes, self.context.topics);
+        if replaced.is_empty() {
+            return;
         }
-        groups.forget_replaced_offset(&name, at, context);
+        let offsets = self.groups.table.iter().flat_map(|(name, group)| {
+            let old = group.offsets.keys().filter(|at| replaced.contains_key(&at.topic));
+            old.map(|at| (Arc::clone(name), *at))
+        });
+        let mut offsets: Vec<_> = offsets.collect();
+        // Sort them, so that equal histories write equal records.
+        offsets.sort();
+        for (name, at) in offsets {
+            if let Some(newer) = replaced.get(&at.topic) {
+                self.read_replacement(&name, at, *newer);
+            }
+            self.groups.forget_replaced_offset(&name, at, self.context);
+        }
     }
-}
 
-/// Notes that the group reads the partition of a newer topic that corresponds to `at`, if there
-/// is one, and unless the group had left the old topic.
-fn read_replacement(
-    groups: &mut Groups,
-    name: &Name,
-    at: TopicPartition,
-    newer: TopicFacts,
-    context: &GroupContext<'_>,
-) {
-    let replacement = TopicPartition::new(newer.id, at.partition);
-    let exists = usize::try_from(at.partition.get()).is_ok_and(|it| it < newer.partitions);
-    let reads = |group: &&Group| !group.is_queue() && !group.departures.contains_key(&at.topic);
-    let group = groups.table.get(name).filter(reads);
-    if exists && group.is_some_and(|group| !group.offsets.contains_key(&replacement)) {
-        let none = CommittedOffset { commit_time: context.wall, ..CommittedOffset::NONE };
-        groups.write(Record::Offset(Arc::clone(name), replacement, Some(none)));
-        groups.table.offset_topics.remember_name(newer.id, context.topics);
+    /// Notes that the group reads the partition of a newer topic that corresponds to `at`, if there
+    /// is one, and unless the group had left the old topic.
+    fn read_replacement(&mut self, name: &Name, at: TopicPartition, newer: TopicFacts) {
+        let replacement = TopicPartition::new(newer.id, at.partition);
+        let exists = usize::try_from(at.partition.get()).is_ok_and(|it| it < newer.partitions);
+        let reads = |group: &&Group| !group.is_queue() && !group.departures.contains_key(&at.topic);
+        let group = self.groups.table.get(name).filter(reads);
+        if exists && group.is_some_and(|group| !group.offsets.contains_key(&replacement)) {
+            let none = CommittedOffset { commit_time: self.context.wall, ..CommittedOffset::NONE };
+            self.groups.write(Record::Offset(Arc::clone(name), replacement, Some(none)));
+            self.groups.table.offset_topics.remember_name(newer.id, self.context.topics);
+        }
     }
 }

@@ -9,10 +9,9 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{GroupEpoch, MemberEpoch, TimestampMs};
 
 use crate::error::GroupError;
-use crate::former_topics::note_all_departures;
 use crate::group::new_consumer_group;
 use crate::member::Member;
-use crate::membership::{self, EpochClaim, Fenced};
+use crate::membership::{EpochClaim, Fenced};
 use crate::options::{GroupContext, TopicChanges};
 use crate::pattern::Matched;
 use crate::record::{Name, Record};
@@ -20,7 +19,6 @@ use crate::request::{Answer, GroupState, Heartbeat, PendingId};
 use crate::state::Groups;
 use crate::stored::StoredGroup;
 use crate::transaction::{Decision, Markers};
-use crate::{classic, describe, offsets, queue, rebalance, replaced_topics, subscription};
 
 /// The result of a round. It must be discarded if the groups have a [violation](Groups::violation).
 #[derive(Debug, Default)]
@@ -53,129 +51,128 @@ pub(crate) enum Step {
     List(Vec<GroupState>),
 }
 
-/// Completes a round whose requests have all begun, so that members have joined and left. Each
-/// target is computed once for all changes, then the members get their assignments.
-pub(crate) fn answer(groups: &mut Groups, begun: Vec<Step>, context: &GroupContext<'_>) -> Round {
-    rebalance::settle(groups, context);
-    let answers = begun.into_iter().map(|step| match step {
-        Step::Answered(answer) => answer,
-        Step::Advance(beat, claim) => {
-            rebalance::advance(groups, &beat, claim, context).map(Answer::Heartbeat)
-        }
-        Step::Describe(name) => describe::describe(groups, &name, context)
-            .map(|group| Answer::Described(Box::new(group))),
-        Step::List(states) => Ok(Answer::Listed(describe::list(groups, &states))),
-    });
-    let answers = answers.collect();
-    Round { answers, ..take_round(groups) }
-}
-
-/// Completes the changes of a round.
-pub(crate) fn finish_round(groups: &mut Groups, context: &GroupContext<'_>) -> Round {
-    rebalance::settle(groups, context);
-    take_round(groups)
-}
-
-fn take_round(groups: &mut Groups) -> Round {
-    let records = groups.take_written();
-    Round { records, completed: groups.pending.take_completed(), ..Round::default() }
-}
-
-/// Expires sessions. All requests received up to `processed_until` were processed, so sessions
-/// expire against that time.
-pub(crate) fn tick(
-    groups: &mut Groups,
-    context: &GroupContext<'_>,
-    processed_until: Monotonic,
-) -> Round {
-    groups.processed_until = processed_until;
-    if planted(Defect::NeverFence) {
-        return finish_round(groups, context);
-    }
-    let mut fenced = membership::expire_members(groups, processed_until);
-    fenced.extend(classic::expire_classic(groups, context));
-    Round { fenced, ..finish_round(groups, context) }
-}
-
-/// Adapts the groups after the cluster's topics have changed.
-pub(crate) fn topics_changed(
-    groups: &mut Groups,
-    changes: &TopicChanges,
-    context: &GroupContext<'_>,
-) -> Round {
-    replaced_topics::follow_replaced_topics(groups, changes, context);
-    rebalance::resolve_topics(groups, changes, context);
-    finish_round(groups, context)
-}
-
-/// Deletes expired offsets. Checks all groups, so call it rarely.
-pub(crate) fn clean(groups: &mut Groups, context: &GroupContext<'_>) -> Round {
-    note_all_departures(groups, context);
-    if let Some(time) = context.expiry_time() {
-        offsets::expire_offsets(groups, time, context.topics);
-    }
-    offsets::expire_topics(groups, context);
-    queue::follow_all_topic_names(groups, context);
-    groups.check_totals();
-    finish_round(groups, context)
-}
-
-/// Completes the load: starts a new session for every member, and recomputes unfinished
-/// targets. Returns the records to write.
-pub(crate) fn loaded(groups: &mut Groups, context: &GroupContext<'_>) -> Vec<Record> {
-    groups.table.offset_topics.remember_names(context.topics);
-    // Skipped damage may have left a creator without its group.
-    let left = groups.creators.iter().filter(|(name, _)| !groups.table.contains(name));
-    for (name, _) in left.collect::<Vec<_>>() {
-        groups.write(Record::GroupCreator(name, None));
-    }
-    let names: Vec<Name> = groups.table.iter().map(|(name, _)| Arc::clone(name)).collect();
-    let mut matched = Matched::new();
-    for name in names {
-        if let Some(group) = groups.table.get_mut(&name) {
-            for member in group.members.values_mut() {
-                member.touch(context.now);
-                if !member.current.revoking.is_empty() {
-                    member.drain = Some(context.now.plus(member.drain_timeout()));
-                }
+impl Groups {
+    /// Completes a round whose requests have all begun, so that members have joined and left. Each
+    /// target is computed once for all changes, then the members get their assignments.
+    pub(crate) fn answer_round(&mut self, begun: Vec<Step>, context: &GroupContext<'_>) -> Round {
+        self.rebalances(context).settle();
+        let answers = begun.into_iter().map(|step| match step {
+            Step::Answered(answer) => answer,
+            Step::Advance(beat, claim) => {
+                self.rebalances(context).advance(&beat, claim).map(Answer::Heartbeat)
             }
-            group.figures.begin(context.now);
-        }
-        repair_torn_group(groups, &name, context.wall);
-        classic::forget_other_form(groups, &name);
-        classic::load_classic(groups, &name, context);
-        subscription::resolve_subscriptions(groups, &name, context.topics, &mut matched);
-        groups.dirty.insert(name);
+            Step::Describe(name) => {
+                self.describe(&name, context).map(|group| Answer::Described(Box::new(group)))
+            }
+            Step::List(states) => Ok(Answer::Listed(self.table.list(&states))),
+        });
+        let answers = answers.collect();
+        Round { answers, ..self.take_round() }
     }
-    queue::follow_all_topic_names(groups, context);
-    rebalance::settle(groups, context);
-    groups.check_totals();
-    groups.take_written()
-}
 
-/// Repairs groups and members of which a crash between two batches of one round left only some
-/// records.
-fn repair_torn_group(groups: &mut Groups, name: &Name, wall: TimestampMs) {
-    let Some(group) = groups.table.get(name) else { return };
-    // A complete round leaves no member in the epoch in which it joins. The join of this one
-    // was never answered.
-    let is_torn = |m: &Member| m.stored.is_none() || m.current.epoch == MemberEpoch::JOIN;
-    let torn_id = |(id, member): (&Name, &Member)| is_torn(member).then(|| Arc::clone(id));
-    let torn_members: Vec<Name> = group.members.iter().filter_map(torn_id).collect();
-    let lacks_group_record = group.stored.is_none();
-    let is_queue = !group.saves.is_empty() || !group.topic_names.is_empty();
-    let classic = group.classic.members.iter().filter(|(_, member)| member.stored.is_none());
-    let classic: Vec<Name> = classic.map(|(id, _)| Arc::clone(id)).collect();
-    for member in classic {
-        groups.forget_classic(name, &member);
+    /// Completes the changes of a round.
+    pub(crate) fn finish_round(&mut self, context: &GroupContext<'_>) -> Round {
+        self.rebalances(context).settle();
+        self.take_round()
     }
-    for member in torn_members {
-        groups.forget_member(name, &member);
-        groups.change(name);
+
+    fn take_round(&mut self) -> Round {
+        let records = self.take_written();
+        Round { records, completed: self.pending.take_completed(), ..Round::default() }
     }
-    if lacks_group_record {
-        let queue = || StoredGroup::queue(GroupEpoch::new(1), wall);
-        let stored = if is_queue { queue() } else { new_consumer_group(Some(wall)) };
-        groups.write(Record::Group(Arc::clone(name), Some(stored)));
+
+    /// Expires sessions. All requests received up to `processed_until` were processed, so sessions
+    /// expire against that time.
+    pub(crate) fn tick(&mut self, context: &GroupContext<'_>, processed_until: Monotonic) -> Round {
+        self.processed_until = processed_until;
+        if planted(Defect::NeverFence) {
+            return self.finish_round(context);
+        }
+        let mut fenced = self.membership(context).expire_members(processed_until);
+        fenced.extend(self.classic(context).expire_members());
+        Round { fenced, ..self.finish_round(context) }
+    }
+
+    /// Adapts the groups after the cluster's topics have changed.
+    pub(crate) fn topics_changed(
+        &mut self,
+        changes: &TopicChanges,
+        context: &GroupContext<'_>,
+    ) -> Round {
+        self.replaced_topics(context).follow(changes);
+        self.rebalances(context).resolve_topics(changes);
+        self.finish_round(context)
+    }
+
+    /// Deletes expired offsets. Checks all groups, so call it rarely.
+    pub(crate) fn clean(&mut self, context: &GroupContext<'_>) -> Round {
+        self.former_topics(context).note_all_departures();
+        if let Some(time) = context.expiry_time() {
+            self.commits(context).expire_offsets(time);
+        }
+        self.commits(context).expire_topics();
+        self.queues(context).follow_all_topic_names();
+        self.check_totals();
+        self.finish_round(context)
+    }
+
+    /// Completes the load: starts a new session for every member, and recomputes unfinished
+    /// targets. Returns the records to write.
+    pub(crate) fn loaded(&mut self, context: &GroupContext<'_>) -> Vec<Record> {
+        self.table.offset_topics.remember_names(context.topics);
+        // Skipped damage may have left a creator without its group.
+        let left = self.creators.iter().filter(|(name, _)| !self.table.contains(name));
+        for (name, _) in left.collect::<Vec<_>>() {
+            self.write(Record::GroupCreator(name, None));
+        }
+        let names: Vec<Name> = self.table.iter().map(|(name, _)| Arc::clone(name)).collect();
+        let mut matched = Matched::new();
+        for name in names {
+            if let Some(group) = self.table.get_mut(&name) {
+                for member in group.members.values_mut() {
+                    member.touch(context.now);
+                    if !member.current.revoking.is_empty() {
+                        member.drain = Some(context.now.plus(member.drain_timeout()));
+                    }
+                }
+                group.figures.begin(context.now);
+            }
+            self.repair_torn_group(&name, context.wall);
+            self.guests(context).forget_other_form(&name);
+            self.classic(context).load(&name);
+            self.subscriptions(context).resolve(&name, &mut matched);
+            self.dirty.insert(name);
+        }
+        self.queues(context).follow_all_topic_names();
+        self.rebalances(context).settle();
+        self.check_totals();
+        self.take_written()
+    }
+
+    /// Repairs groups and members of which a crash between two batches of one round left only some
+    /// records.
+    fn repair_torn_group(&mut self, name: &Name, wall: TimestampMs) {
+        let Some(group) = self.table.get(name) else { return };
+        // A complete round leaves no member in the epoch in which it joins. The join of this one
+        // was never answered.
+        let is_torn = |m: &Member| m.stored.is_none() || m.current.epoch == MemberEpoch::JOIN;
+        let torn_id = |(id, member): (&Name, &Member)| is_torn(member).then(|| Arc::clone(id));
+        let torn_members: Vec<Name> = group.members.iter().filter_map(torn_id).collect();
+        let lacks_group_record = group.stored.is_none();
+        let is_queue = !group.saves.is_empty() || !group.topic_names.is_empty();
+        let classic = group.classic.members.iter().filter(|(_, member)| member.stored.is_none());
+        let classic: Vec<Name> = classic.map(|(id, _)| Arc::clone(id)).collect();
+        for member in classic {
+            self.forget_classic(name, &member);
+        }
+        for member in torn_members {
+            self.forget_member(name, &member);
+            self.change(name);
+        }
+        if lacks_group_record {
+            let queue = || StoredGroup::queue(GroupEpoch::new(1), wall);
+            let stored = if is_queue { queue() } else { new_consumer_group(Some(wall)) };
+            self.write(Record::Group(Arc::clone(name), Some(stored)));
+        }
     }
 }

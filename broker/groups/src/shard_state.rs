@@ -8,18 +8,17 @@ use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::PartitionIndex;
 use thalweg_protocol::murmur2::partition_for_key;
 
-use crate::describe::{self, GroupFigures};
+use crate::describe::GroupFigures;
 use crate::error::GroupError;
 use crate::kind::Role;
-use crate::membership::{self, Entered};
+use crate::membership::Entered;
 use crate::options::{GroupContext, GroupOptions, TopicChanges};
 use crate::record::{Name, Record};
 use crate::request::{Answer, Heartbeat, PendingId, Request};
-use crate::round::{self, Round, Step};
+use crate::round::{Round, Step};
 use crate::shares::{ShareKind, UserCounts};
 use crate::state::Groups;
 use crate::transaction::{TransactionError, TransactionFigures, TransactionOptions, Transactions};
-use crate::{classic, copied_offsets, offsets, pending_offsets, queue};
 
 /// The state of a shard. Its driver writes the records of each [`Round`], and sends the responses
 /// and markers once those records and all earlier records are committed.
@@ -46,7 +45,7 @@ impl ShardState {
     /// Completes the load: starts sessions and timeouts, and repeats the unconfirmed markers. The
     /// records that were read must be committed.
     pub fn loaded(&mut self, context: &GroupContext<'_>) -> Round {
-        let records = round::loaded(&mut self.groups, context);
+        let records = self.groups.loaded(context);
         self.transactions.loaded(context);
         self.finish(Round { records, ..Round::default() }, context)
     }
@@ -54,7 +53,7 @@ impl ShardState {
     /// Processes requests in order.
     pub fn round(&mut self, requests: Vec<Request>, context: &GroupContext<'_>) -> Round {
         let begun = requests.into_iter().map(|request| self.begin(request, context)).collect();
-        let round = round::answer(&mut self.groups, begun, context);
+        let round = self.groups.answer_round(begun, context);
         self.finish(round, context)
     }
 
@@ -68,57 +67,56 @@ impl ShardState {
             Request::Heartbeat(beat) => return enter(groups, beat, Role::Consumer, context),
             Request::QueueHeartbeat(beat, role) => return enter(groups, beat, role, context),
             Request::StartQueue(commit, start) => {
-                queue::start_queue(groups, &commit, start, context).map(Answer::Done)
+                groups.queues(context).start(&commit, start).map(Answer::Done)
             }
-            Request::Queue(call) => queue::answer_leader(groups, call, context).map(Answer::Queue),
-            Request::Topics(name) => Ok(Answer::Topics(queue::topics_of(groups, &name))),
+            Request::Queue(call) => groups.queues(context).answer_leader(call).map(Answer::Queue),
+            Request::Topics(name) => Ok(Answer::Topics(groups.table.topics_of(&name))),
             Request::ExportQueue(name) => {
-                queue::export_queue(groups, &name, context).map(Answer::Exported)
+                groups.queues(context).export(&name).map(Answer::Exported)
             }
             Request::OfUser(user, request) => return self.begin_for(user, *request, context),
             Request::Describe(name) => return Step::Describe(name),
             Request::List(states) => return Step::List(states),
-            Request::Join(join) if classic::takes_guests(groups, &join.group) => {
-                classic::join_as_guest(groups, &join, context)
+            Request::Join(join) if groups.table.takes_guests(&join.group) => {
+                groups.guests(context).join(&join)
             }
-            Request::Sync(sync) if classic::takes_guests(groups, &sync.group) => {
-                classic::sync_guest(groups, &sync, context)
+            Request::Sync(sync) if groups.table.takes_guests(&sync.group) => {
+                groups.guests(context).sync(&sync)
             }
-            Request::ClassicHeartbeat(beat) if classic::takes_guests(groups, &beat.group) => {
-                classic::guest_heartbeat(groups, &beat, context).map(|()| Answer::Renewed)
+            Request::ClassicHeartbeat(beat) if groups.table.takes_guests(&beat.group) => {
+                groups.guests(context).heartbeat(&beat).map(|()| Answer::Renewed)
             }
-            Request::Join(join) => classic::join_group(groups, &join, context),
-            Request::Sync(sync) => classic::sync_group(groups, &sync, context),
+            Request::Join(join) => groups.classic(context).join(&join),
+            Request::Sync(sync) => groups.classic(context).sync(&sync),
             Request::ClassicHeartbeat(beat) => {
-                classic::classic_heartbeat(groups, &beat, context).map(|()| Answer::Renewed)
+                groups.classic(context).heartbeat(&beat).map(|()| Answer::Renewed)
             }
-            Request::Leave(leave) => {
-                classic::leave_group(groups, &leave, context).map(Answer::Left)
-            }
-            Request::Commit(commit) => offsets::commit(groups, &commit, context).map(Answer::Done),
+            Request::Leave(leave) => groups.classic(context).leave(&leave).map(Answer::Left),
+            Request::Commit(commit) => groups.commits(context).commit(&commit).map(Answer::Done),
             Request::CopyOffsets(copy) => {
-                copied_offsets::copy_offsets(groups, &copy, context).map(Answer::Done)
+                groups.copied_offsets(context).copy(&copy).map(Answer::Done)
             }
             Request::FetchOffsets(fetch) => {
-                offsets::fetch_offsets(groups, &fetch).map(Answer::Offsets)
+                groups.commits(context).fetch(&fetch).map(Answer::Offsets)
             }
             Request::Delete(name) => {
-                offsets::delete(groups, &name, context.now).map(|()| Answer::Deleted)
+                groups.commits(context).delete_group(&name).map(|()| Answer::Deleted)
             }
             Request::DeleteOffsets(delete) => {
-                offsets::delete_offsets(groups, &delete, context).map(Answer::Done)
+                groups.commits(context).delete_offsets(&delete).map(Answer::Done)
             }
             Request::CommitInTransaction(commit) => {
-                pending_offsets::commit_in_transaction(groups, &commit, context).map(Answer::Done)
+                groups.transactional_commits(context).commit(&commit).map(Answer::Done)
             }
             Request::WriteMarker(outcome) => {
-                Ok(Answer::Marked(pending_offsets::write_marker(groups, outcome, context)))
+                Ok(Answer::Marked(groups.transactional_commits(context).write_marker(outcome)))
             }
             Request::SuspectOrphans(time) => {
-                Ok(Answer::Suspects(pending_offsets::suspect_orphans(groups, time, context.wall)))
+                Ok(Answer::Suspects(groups.transactional_commits(context).suspect_orphans(time)))
             }
             Request::AbortOrphan(producer, number) => {
-                Ok(Answer::OrphanAborted(pending_offsets::abort_orphan(groups, producer, number)))
+                let mut commits = groups.transactional_commits(context);
+                Ok(Answer::OrphanAborted(commits.abort_orphan(producer, number)))
             }
             Request::Transaction(id, request) => transactions.request(&id, request, context),
             Request::ListTransactions(filter) => {
@@ -155,21 +153,21 @@ impl ShardState {
         if context.is_upgraded {
             self.transactions.tick(context, processed_until);
         }
-        let round = round::tick(&mut self.groups, context, processed_until);
+        let round = self.groups.tick(context, processed_until);
         self.finish(round, context)
     }
 
     /// Forgets pending requests whose clients are gone.
     pub fn abandon(&mut self, requests: &[PendingId], context: &GroupContext<'_>) -> Round {
         self.transactions.abandon(requests);
-        classic::abandon(&mut self.groups, requests, context);
-        round::finish_round(&mut self.groups, context)
+        self.groups.classic(context).abandon(requests);
+        self.groups.finish_round(context)
     }
 
     /// Adapts the groups after the cluster's topics have changed. Groups remember the topics of
     /// their subscriptions, so the driver must report every change.
     pub fn topics_changed(&mut self, changes: &TopicChanges, context: &GroupContext<'_>) -> Round {
-        round::topics_changed(&mut self.groups, changes, context)
+        self.groups.topics_changed(changes, context)
     }
 
     /// Deletes expired offsets, transactional ids and last markers. Checks the whole shard, so call
@@ -179,9 +177,9 @@ impl ShardState {
             && let Some(time) = context.expiry_time()
         {
             self.transactions.expire_ids(time);
-            pending_offsets::expire_markers(&mut self.groups, time);
+            self.groups.transactional_commits(context).expire_markers(time);
         }
-        let round = round::clean(&mut self.groups, context);
+        let round = self.groups.clean(context);
         self.finish(round, context)
     }
 
@@ -222,7 +220,7 @@ impl ShardState {
     }
 
     pub fn group_figures(&self, context: &GroupContext<'_>) -> Vec<GroupFigures> {
-        describe::figures(&self.groups, context)
+        self.groups.table.figures(context)
     }
 
     pub const fn user_counts(&self, kind: ShareKind) -> &UserCounts {
@@ -243,7 +241,7 @@ impl ShardState {
 }
 
 fn enter(groups: &mut Groups, beat: Heartbeat, role: Role, context: &GroupContext<'_>) -> Step {
-    match membership::enter(groups, &beat, role, context) {
+    match groups.membership(context).enter(&beat, role) {
         Ok(Entered::Member(claim)) => Step::Advance(Box::new(beat), claim),
         Ok(Entered::Left(answer)) => Step::Answered(Ok(Answer::Heartbeat(answer))),
         Err(error) => Step::Answered(Err(error)),

@@ -1,7 +1,7 @@
 //! The state of a shard's groups, and the records of the current round.
 //!
 //! Every stored change passes [`Groups::write`], which checks a record, applies it, and keeps it
-//! for the log. The rules that decide on those changes are functions in the other modules.
+//! for the log. The types of `rules.rs` decide on those changes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

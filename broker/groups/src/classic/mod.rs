@@ -42,12 +42,6 @@ mod sync;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use conversion::{forget_other_form, make_consumer, plan_guests};
-pub(crate) use expiry::{abandon, expire_classic, load_classic};
-pub(crate) use guests::{guest_heartbeat, join_as_guest, sync_guest, takes_guests};
-pub(crate) use join::join_group;
-pub(crate) use membership::{classic_heartbeat, leave_group};
-pub(crate) use rebalance::try_complete_rebalance;
 pub use request::{
     ClassicHeartbeat, JoinGroup, Joined, JoinedMember, LeaveGroup, Leaver, MemberProtocol,
     SyncGroup, Synced,
@@ -59,4 +53,3 @@ pub(crate) use stored::{
     put_assignment, put_classic_member, put_generation, take_assignment, take_classic_member,
     take_generation,
 };
-pub(crate) use sync::{check_classic_writer, sync_group};

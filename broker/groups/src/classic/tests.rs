@@ -8,12 +8,10 @@ use bytes::Bytes;
 use thalweg_base::Monotonic;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 
-use super::join::join_group;
 use super::request::{JoinGroup, MemberProtocol};
 use super::state::VISITS;
 use crate::client_info::ClientInfo;
 use crate::options::{GroupContext, GroupOptions, TopicFacts, Topics};
-use crate::round::finish_round;
 use crate::state::Groups;
 
 struct NoTopics;
@@ -94,18 +92,18 @@ fn rebalance_visits_each_member_a_few_times() {
     let options = GroupOptions { initial_delay: Duration::ZERO, ..GroupOptions::default() };
     let mut groups = Groups::new(Arc::new(options));
     for number in 0..MEMBERS {
-        join_group(&mut groups, &first_join(number), &CONTEXT).unwrap();
+        groups.classic(&CONTEXT).join(&first_join(number)).unwrap();
     }
-    assert_eq!(finish_round(&mut groups, &CONTEXT).completed.len(), MEMBERS);
+    assert_eq!(groups.finish_round(&CONTEXT).completed.len(), MEMBERS);
 
     VISITS.set(0);
-    join_group(&mut groups, &first_join(MEMBERS), &CONTEXT).unwrap();
+    groups.classic(&CONTEXT).join(&first_join(MEMBERS)).unwrap();
     for number in 0..MEMBERS {
-        assert!(finish_round(&mut groups, &CONTEXT).completed.is_empty());
+        assert!(groups.finish_round(&CONTEXT).completed.is_empty());
         let first = first_join(number);
         let again = JoinGroup { member: first.new_member.clone(), ..first };
-        join_group(&mut groups, &again, &CONTEXT).unwrap();
+        groups.classic(&CONTEXT).join(&again).unwrap();
     }
-    assert_eq!(finish_round(&mut groups, &CONTEXT).completed.len(), MEMBERS + 1);
+    assert_eq!(groups.finish_round(&CONTEXT).completed.len(), MEMBERS + 1);
     assert!(VISITS.get() <= 10 * MEMBERS, "{} visits", VISITS.get());
 }

@@ -14,11 +14,10 @@ use thalweg_protocol::{ProducerId, TimestampMs, TopicPartition, TransactionNumbe
 
 use super::stored::{LastMarker, PendingOffset};
 use crate::error::GroupError;
-use crate::offsets::{check_commit, stored_offset};
-use crate::options::GroupContext;
+use crate::offsets::stored_offset;
 use crate::record::{Name, Record};
 use crate::request::{CommittedOffset, Each, TransactionalCommit};
-use crate::state::Groups;
+use crate::rules::TransactionalCommits;
 use crate::transaction::{Outcome, TransactionError, age};
 
 /// The maximum number of transactions with a pending offset in one partition of a group. They share
@@ -32,168 +31,150 @@ const LAST_MARKER_KEPT: Duration = Duration::from_hours(24);
 /// for as long as a request that it has overtaken may be under way.
 const LAST_MARKERS_MAX: usize = 10_000;
 
-/// Adds pending offsets. Each partition succeeds or fails separately.
-pub(crate) fn commit_in_transaction(
-    groups: &mut Groups,
-    request: &TransactionalCommit,
-    context: &GroupContext<'_>,
-) -> Result<Each<()>, GroupError> {
-    // A deposed coordinator must not refuse either, because a refusal makes the client abort.
-    groups.needs_barrier = true;
-    check_offset_connection(groups, request)?;
-    check_permit(groups, request)?;
-    let commit = &request.commit;
-    let producer = request.pair.id;
-    let mut each = check_commit(groups, commit, true, context)?;
-    for (item, (at, checked)) in commit.items.iter().zip(&mut each) {
-        if checked.is_err() {
-            continue;
+impl TransactionalCommits<'_> {
+    /// Adds pending offsets. Each partition succeeds or fails separately.
+    pub(crate) fn commit(&mut self, request: &TransactionalCommit) -> Result<Each<()>, GroupError> {
+        // A deposed coordinator must not refuse either, because a refusal makes the client abort.
+        self.groups.needs_barrier = true;
+        self.check_offset_connection(request)?;
+        self.check_permit(request)?;
+        let commit = &request.commit;
+        let producer = request.pair.id;
+        let mut each = self.groups.commits(self.context).check_commit(commit, true)?;
+        for (item, (at, checked)) in commit.items.iter().zip(&mut each) {
+            if checked.is_err() {
+                continue;
+            }
+            let mut list = self.groups.pending_offsets.list(&commit.group, *at).to_vec();
+            list.retain(|pending| pending.producer != producer);
+            if list.len() >= PENDING_MAX {
+                let name = self.context.name_of_partition(*at);
+                *checked = Err(TransactionError::TooManyPending { name, max: PENDING_MAX }.into());
+                continue;
+            }
+            let offset = stored_offset(item, self.context.wall);
+            list.push(PendingOffset { producer, number: request.permit, offset });
+            let group = self.groups.group_for_offsets(&commit.group, self.context.wall);
+            self.groups.write_pending(&group, *at, list);
         }
-        let mut list = groups.pending_offsets.list(&commit.group, *at).to_vec();
-        list.retain(|pending| pending.producer != producer);
-        if list.len() >= PENDING_MAX {
-            let name = context.name_of_partition(*at);
-            *checked = Err(TransactionError::TooManyPending { name, max: PENDING_MAX }.into());
-            continue;
+        Ok(each)
+    }
+
+    /// Refuses a commit on a connection that its client has replaced. Commits have no sequence, so
+    /// a late copy would overwrite a newer pending offset.
+    fn check_offset_connection(
+        &mut self,
+        request: &TransactionalCommit,
+    ) -> Result<(), TransactionError> {
+        if planted(Defect::CommitOnOldConnection) {
+            return Ok(());
         }
-        let offset = stored_offset(item, context.wall);
-        list.push(PendingOffset { producer, number: request.permit, offset });
-        let group = groups.group_for_offsets(&commit.group, context.wall);
-        groups.write_pending(&group, *at, list);
-    }
-    Ok(each)
-}
-
-/// Refuses a commit on a connection that its client has replaced. Commits have no sequence, so a
-/// late copy would overwrite a newer pending offset.
-fn check_offset_connection(
-    groups: &mut Groups,
-    request: &TransactionalCommit,
-) -> Result<(), TransactionError> {
-    if planted(Defect::CommitOnOldConnection) {
-        return Ok(());
-    }
-    let newest = groups.pending_offsets.connections.entry(request.pair.id).or_default();
-    if newest.has_replaced(request.pair, request.connection) {
-        return Err(TransactionError::OldConnection);
-    }
-    newest.note(request.pair, request.connection);
-    Ok(())
-}
-
-/// Refuses a commit that the marker of its transaction has overtaken, or whose permit is from a
-/// deposed coordinator.
-fn check_permit(groups: &Groups, request: &TransactionalCommit) -> Result<(), TransactionError> {
-    if planted(Defect::CommitAfterMarker) {
-        return Ok(());
-    }
-    if request.permit <= groups.pending_offsets.last_number(request.pair.id) {
-        return Err(TransactionError::OutdatedPermit {
-            pair: request.pair,
-            number: request.permit,
-        });
-    }
-    Ok(())
-}
-
-/// Applies a marker, unless its number is known. Returns the number of the producer's last
-/// marker.
-pub(crate) fn write_marker(
-    groups: &mut Groups,
-    outcome: Outcome,
-    context: &GroupContext<'_>,
-) -> TransactionNumber {
-    let producer = outcome.pair.id;
-    let number = outcome.number;
-    let last = groups.pending_offsets.last_number(producer);
-    let mut is_ignored = number <= last;
-    if planted(Defect::ApplyOldMarkerToOffsets) {
-        is_ignored = false;
-    }
-    if planted(Defect::SkipMarkerWithoutOffsets) {
-        is_ignored |= !groups.pending_offsets.has_producer(producer);
-    }
-    if is_ignored {
-        return last;
-    }
-    for (group, at) in groups.pending_offsets.keys_of(producer) {
-        resolve_pending(groups, &group, at, outcome, context);
-    }
-    // This record comes last, so that a repeated marker completes a round of which a crash has
-    // left only a part.
-    groups.write(Record::LastMarker(producer, Some(LastMarker { number, time: context.wall })));
-    number
-}
-
-fn resolve_pending(
-    groups: &mut Groups,
-    group: &Name,
-    at: TopicPartition,
-    outcome: Outcome,
-    context: &GroupContext<'_>,
-) {
-    let mut list = groups.pending_offsets.list(group, at).to_vec();
-    let is_ended = |pending: &PendingOffset| {
-        pending.producer == outcome.pair.id && pending.number <= outcome.number
-    };
-    let Some(index) = list.iter().position(is_ended) else { return };
-    let own = list.remove(index);
-    // An entry with a lower number is an orphan.
-    if outcome.marker == Marker::Commit && own.number == outcome.number {
-        let group = groups.group_for_offsets(group, context.wall);
-        let offset = CommittedOffset { commit_time: context.wall, ..own.offset };
-        groups.write_offset(&group, at, offset, context);
-        // Older entries must not overwrite this offset if their transactions commit later.
-        list.drain(..index);
-    }
-    groups.write_pending(group, at, list);
-}
-
-/// The transactions with an offset that has been pending for at least this time.
-pub(crate) fn suspect_orphans(
-    groups: &Groups,
-    time: Duration,
-    wall: TimestampMs,
-) -> Vec<(ProducerId, TransactionNumber)> {
-    let old = groups
-        .pending_offsets
-        .all()
-        .filter(|pending| age(pending.offset.commit_time, wall) >= time);
-    let suspects: BTreeSet<_> = old.map(|pending| (pending.producer, pending.number)).collect();
-    suspects.into_iter().collect()
-}
-
-/// Removes the pending offsets of a transaction that no coordinator knows. Returns whether it
-/// still had any.
-pub(crate) fn abort_orphan(
-    groups: &mut Groups,
-    producer: ProducerId,
-    number: TransactionNumber,
-) -> bool {
-    let mut was_pending = false;
-    for (group, at) in groups.pending_offsets.keys_of(producer) {
-        let mut list = groups.pending_offsets.list(&group, at).to_vec();
-        let orphans =
-            list.extract_if(.., |pending| pending.producer == producer && pending.number == number);
-        was_pending |= orphans.count() > 0;
-        groups.write_pending(&group, at, list);
-    }
-    was_pending
-}
-
-/// Forgets producers that have had no transaction here for a long time, or exceed the limit.
-pub(crate) fn expire_markers(groups: &mut Groups, wall: TimestampMs) {
-    let table = &groups.pending_offsets;
-    let idle = table.last_markers.iter().filter(|(id, _)| !table.has_producer(**id));
-    let mut idle: Vec<_> = idle.map(|(producer, marker)| (marker.time, *producer)).collect();
-    idle.sort_unstable();
-    for (time, producer) in idle {
-        let is_displaced = groups.pending_offsets.last_markers.len() > LAST_MARKERS_MAX
-            && wall.since(time) >= PRODUCER_KEPT_MS;
-        if !is_displaced && age(time, wall) < LAST_MARKER_KEPT {
-            break;
+        let newest = self.groups.pending_offsets.connections.entry(request.pair.id).or_default();
+        if newest.has_replaced(request.pair, request.connection) {
+            return Err(TransactionError::OldConnection);
         }
-        groups.write(Record::LastMarker(producer, None));
+        newest.note(request.pair, request.connection);
+        Ok(())
     }
-    groups.pending_offsets.forget_connections();
+
+    /// Refuses a commit that the marker of its transaction has overtaken, or whose permit is from a
+    /// deposed coordinator.
+    fn check_permit(&self, request: &TransactionalCommit) -> Result<(), TransactionError> {
+        if planted(Defect::CommitAfterMarker) {
+            return Ok(());
+        }
+        if request.permit <= self.groups.pending_offsets.last_number(request.pair.id) {
+            return Err(TransactionError::OutdatedPermit {
+                pair: request.pair,
+                number: request.permit,
+            });
+        }
+        Ok(())
+    }
+
+    /// Applies a marker, unless its number is known. Returns the number of the producer's last
+    /// marker.
+    pub(crate) fn write_marker(&mut self, outcome: Outcome) -> TransactionNumber {
+        let producer = outcome.pair.id;
+        let number = outcome.number;
+        let last = self.groups.pending_offsets.last_number(producer);
+        let mut is_ignored = number <= last;
+        if planted(Defect::ApplyOldMarkerToOffsets) {
+            is_ignored = false;
+        }
+        if planted(Defect::SkipMarkerWithoutOffsets) {
+            is_ignored |= !self.groups.pending_offsets.has_producer(producer);
+        }
+        if is_ignored {
+            return last;
+        }
+        for (group, at) in self.groups.pending_offsets.keys_of(producer) {
+            self.resolve_pending(&group, at, outcome);
+        }
+        // This record comes last, so that a repeated marker completes a round of which a crash has
+        // left only a part.
+        self.groups.write(Record::LastMarker(
+            producer,
+            Some(LastMarker { number, time: self.context.wall }),
+        ));
+        number
+    }
+
+    fn resolve_pending(&mut self, group: &Name, at: TopicPartition, outcome: Outcome) {
+        let mut list = self.groups.pending_offsets.list(group, at).to_vec();
+        let is_ended = |pending: &PendingOffset| {
+            pending.producer == outcome.pair.id && pending.number <= outcome.number
+        };
+        let Some(index) = list.iter().position(is_ended) else { return };
+        let own = list.remove(index);
+        // An entry with a lower number is an orphan.
+        if outcome.marker == Marker::Commit && own.number == outcome.number {
+            let group = self.groups.group_for_offsets(group, self.context.wall);
+            let offset = CommittedOffset { commit_time: self.context.wall, ..own.offset };
+            self.groups.write_offset(&group, at, offset, self.context);
+            // Older entries must not overwrite this offset if their transactions commit later.
+            list.drain(..index);
+        }
+        self.groups.write_pending(group, at, list);
+    }
+
+    /// The transactions with an offset that has been pending for at least this time.
+    pub(crate) fn suspect_orphans(&self, time: Duration) -> Vec<(ProducerId, TransactionNumber)> {
+        let wall = self.context.wall;
+        let all = self.groups.pending_offsets.all();
+        let old = all.filter(|pending| age(pending.offset.commit_time, wall) >= time);
+        let suspects: BTreeSet<_> = old.map(|pending| (pending.producer, pending.number)).collect();
+        suspects.into_iter().collect()
+    }
+
+    /// Removes the pending offsets of a transaction that no coordinator knows. Returns whether it
+    /// still had any.
+    pub(crate) fn abort_orphan(&mut self, producer: ProducerId, number: TransactionNumber) -> bool {
+        let mut was_pending = false;
+        for (group, at) in self.groups.pending_offsets.keys_of(producer) {
+            let mut list = self.groups.pending_offsets.list(&group, at).to_vec();
+            let orphans = list
+                .extract_if(.., |pending| pending.producer == producer && pending.number == number);
+            was_pending |= orphans.count() > 0;
+            self.groups.write_pending(&group, at, list);
+        }
+        was_pending
+    }
+
+    /// Forgets producers that have had no transaction here for a long time, or exceed the limit.
+    pub(crate) fn expire_markers(&mut self, wall: TimestampMs) {
+        let table = &self.groups.pending_offsets;
+        let idle = table.last_markers.iter().filter(|(id, _)| !table.has_producer(**id));
+        let mut idle: Vec<_> = idle.map(|(producer, marker)| (marker.time, *producer)).collect();
+        idle.sort_unstable();
+        for (time, producer) in idle {
+            let is_displaced = self.groups.pending_offsets.last_markers.len() > LAST_MARKERS_MAX
+                && wall.since(time) >= PRODUCER_KEPT_MS;
+            if !is_displaced && age(time, wall) < LAST_MARKER_KEPT {
+                break;
+            }
+            self.groups.write(Record::LastMarker(producer, None));
+        }
+        self.groups.pending_offsets.forget_connections();
+    }
 }

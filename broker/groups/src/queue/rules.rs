@@ -10,353 +10,305 @@ use std::sync::Arc;
 
 use thalweg_base::QueueProgress;
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::{
-    GroupEpoch, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition,
-};
+use thalweg_protocol::{GroupEpoch, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 
 use super::save::{
     Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart, QueueStep,
     Save, StepOutcome,
 };
-use super::topic_names::follow_topic_names;
 use crate::error::GroupError;
 use crate::group::Group;
-use crate::limits::{check_count, check_group_limit, check_queue, check_written};
-use crate::offsets::{check_item, own_epoch};
+use crate::limits::{check_count, check_queue, check_written};
+use crate::offsets::own_epoch;
 use crate::options::GroupContext;
 use crate::record::{Name, Record};
 use crate::request::{Commit, CommittedOffset, Each};
-use crate::state::Groups;
+use crate::rules::Queues;
 use crate::stored::StoredGroup;
+use crate::table::GroupTable;
 use crate::transaction::TransactionError;
 
 /// The bytes of saves in one reply from which further opens are postponed.
 const OPENED_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-/// The shared name of an existing queue.
-pub(crate) fn existing_queue(
-    groups: &Groups,
-    name: &str,
-    context: &GroupContext<'_>,
-) -> Result<Name, GroupError> {
-    check_queue(name, context)?;
-    match groups.table.get_key_value(name) {
-        Some((name, group)) if group.is_queue() => Ok(Arc::clone(name)),
-        Some(_) => Err(GroupError::NotQueue { group: name.to_owned() }),
-        None => Err(GroupError::UnknownQueue { group: name.to_owned() }),
-    }
-}
-
-/// Creates a queue, or changes the kind of an empty group. Its offsets stay.
-pub(crate) fn make_queue(groups: &mut Groups, name: &Name, wall: TimestampMs) {
-    let group = groups.table.get(name);
-    if group.is_some_and(Group::is_queue) {
-        return;
-    }
-    let epoch = GroupEpoch::new(group.map_or(0, |it| it.epoch().get()).saturating_add(1));
-    if group.is_some_and(|group| group.classic.generation.is_some()) {
-        groups.write(Record::Generation(Arc::clone(name), None));
-    }
-    groups.write(Record::Group(Arc::clone(name), Some(StoredGroup::queue(epoch, wall))));
-}
-
-/// Creates or resets a queue. Each partition succeeds or fails separately.
-pub(crate) fn start_queue(
-    groups: &mut Groups,
-    commit: &Commit,
-    start: QueueStart,
-    context: &GroupContext<'_>,
-) -> Result<Each<()>, GroupError> {
-    check_start(groups, commit, start, context)?;
-    let checked = commit.items.iter().map(|item| check_item(groups, None, commit, item, context));
-    let each: Each<()> = commit.items.iter().map(|it| it.partition).zip(checked).collect();
-    if !each.is_empty() && each.iter().all(|(_, checked)| checked.is_err()) {
-        return Ok(each);
-    }
-    let name = Name::from(commit.group.as_str());
-    let was_queue = groups.table.get(&name).is_some_and(Group::is_queue);
-    make_queue(groups, &name, context.wall);
-    // A topic may have been created again since the last tick.
-    follow_topic_names(groups, &name, context);
-    for (item, _) in commit.items.iter().zip(&each).filter(|(_, it)| it.1.is_ok()) {
-        let at = item.partition;
-        // Only a queue starts at 0 in a partition without an offset. Another group takes the
-        // given offset.
-        let takes_given_offset = !was_queue && !has_offset(groups, &name, at);
-        begin_topic(groups, &name, at, context);
-        let old = groups.table.get(&name).and_then(|group| group.offsets.get(&at));
-        let has_begun = !takes_given_offset && old.is_some_and(|old| old.offset >= Offset::ZERO);
-        if start == QueueStart::Create && has_begun {
-            continue;
+impl Queues<'_> {
+    /// Creates a queue, or changes the kind of an empty group. Its offsets stay.
+    pub(crate) fn make_queue(&mut self, name: &Name) {
+        let group = self.groups.table.get(name);
+        if group.is_some_and(Group::is_queue) {
+            return;
         }
-        // The first save follows the time of the commit, so two commits must differ in it.
-        let commit_time = groups.later_commit_time(&name, at, context.wall);
-        let offset = CommittedOffset {
-            offset: item.offset.max(Offset::NONE),
-            leader_epoch: own_epoch(item.leader_epoch),
-            metadata: item.metadata.clone(),
-            commit_time,
-        };
-        // A crash between these records leaves the saves, and so the state before the reset.
-        groups.write_offset(&name, at, offset, context);
-        groups.forget_saves(&name, at);
-    }
-    follow_topic_names(groups, &name, context);
-    Ok(each)
-}
-
-pub(crate) fn check_start(
-    groups: &Groups,
-    commit: &Commit,
-    start: QueueStart,
-    context: &GroupContext<'_>,
-) -> Result<(), GroupError> {
-    let name = commit.group.as_str();
-    check_written(name, commit.items.len())?;
-    match (existing_queue(groups, name, context), start) {
-        (Ok(_), QueueStart::Create) => return Ok(()),
-        (Err(GroupError::UnknownQueue { .. }), QueueStart::Create | QueueStart::ResetOrCreate) => {
-            return check_group_limit(groups, name, context);
+        let epoch = GroupEpoch::new(group.map_or(0, |it| it.epoch().get()).saturating_add(1));
+        if group.is_some_and(|group| group.classic.generation.is_some()) {
+            self.groups.write(Record::Generation(Arc::clone(name), None));
         }
-        (Ok(_), _) | (Err(GroupError::NotQueue { .. }), QueueStart::Create) => {}
-        (Err(error), _) => return Err(error),
+        let queue = StoredGroup::queue(epoch, self.context.wall);
+        self.groups.write(Record::Group(Arc::clone(name), Some(queue)));
     }
-    if let Some(group) = groups.table.get(name).filter(|group| !group.is_empty()) {
-        return Err(GroupError::NotEmpty {
-            group: name.to_owned(),
-            members: group.named_members(),
-        });
-    }
-    if groups.pending_offsets.count(name) > 0 {
-        return Err(TransactionError::PendingOffsets { group: name.to_owned() }.into());
-    }
-    Ok(())
-}
 
-fn has_offset(groups: &Groups, name: &Name, at: TopicPartition) -> bool {
-    groups.table.get(name).is_some_and(|group| group.offsets.contains_key(&at))
-}
-
-/// Whether the queue has an offset in any partition of the topic of `at`.
-pub(crate) fn has_topic(groups: &Groups, name: &Name, at: TopicPartition) -> bool {
-    let has_other = |group: &Group| group.offsets.keys().any(|it| it.topic == at.topic);
-    has_offset(groups, name, at) || groups.table.get(name).is_some_and(has_other)
-}
-
-/// Gives the partition an offset if it has none. In a topic that is new to the queue, all
-/// partitions get an empty offset, for which their leaders apply `share.auto.offset.reset`. A
-/// partition that was added later starts at 0.
-pub(crate) fn begin_topic(
-    groups: &mut Groups,
-    name: &Name,
-    at: TopicPartition,
-    context: &GroupContext<'_>,
-) {
-    let Some(group) = groups.table.get(name).filter(|it| !it.offsets.contains_key(&at)) else {
-        return;
-    };
-    let count = context.topics.with_id(at.topic).map_or(0, |facts| facts.partitions);
-    let all =
-        (0..).take(count).map(|index| TopicPartition::new(at.topic, PartitionIndex::new(index)));
-    let none = CommittedOffset { commit_time: context.wall, ..CommittedOffset::NONE };
-    if all.clone().any(|other| group.offsets.contains_key(&other)) {
-        // A queue that follows its source must not count as begun here before its first save.
-        let mut others = all.filter_map(|other| group.offsets.get(&other));
-        let is_copy = others.all(|other| other.leader_epoch == LeaderEpoch::COPIED);
-        let leader_epoch = if is_copy { LeaderEpoch::COPIED } else { none.leader_epoch };
-        let first = CommittedOffset { offset: Offset::ZERO, leader_epoch, ..none };
-        return groups.write(Record::Offset(Arc::clone(name), at, Some(first)));
-    }
-    for partition in all {
-        groups.write(Record::Offset(Arc::clone(name), partition, Some(none.clone())));
-    }
-}
-
-/// Opens, compares and saves queue partitions for their leader.
-pub(crate) fn answer_leader(
-    groups: &mut Groups,
-    call: QueueCall,
-    context: &GroupContext<'_>,
-) -> Result<QueueReply, GroupError> {
-    // Workers give up on a missing queue, so a deposed coordinator must not report one.
-    let queue = existing_queue(groups, &call.group, context);
-    groups.needs_barrier |= queue.is_err();
-    let name = queue?;
-    check_count(&name, call.steps.len())?;
-    // The open of a topic that was created again may come before the tick that notices it.
-    let has_new_partition = call.steps.iter().any(|(at, _)| !has_offset(groups, &name, *at));
-    if has_new_partition {
-        follow_topic_names(groups, &name, context);
-    }
-    let mut outcomes = Vec::with_capacity(call.steps.len());
-    let mut opened_bytes = 0;
-    for (at, step) in call.steps {
-        let outcome = match step {
-            QueueStep::Open { .. } if opened_bytes >= OPENED_BYTES_MAX => {
-                Some(StepOutcome::Postponed)
+    /// Creates or resets a queue. Each partition succeeds or fails separately.
+    pub(crate) fn start(
+        &mut self,
+        commit: &Commit,
+        start: QueueStart,
+    ) -> Result<Each<()>, GroupError> {
+        self.check_start(commit, start)?;
+        let each = self.groups.commits(self.context).check_start_offsets(commit);
+        if !each.is_empty() && each.iter().all(|(_, checked)| checked.is_err()) {
+            return Ok(each);
+        }
+        let name = Name::from(commit.group.as_str());
+        let was_queue = self.groups.table.get(&name).is_some_and(Group::is_queue);
+        self.make_queue(&name);
+        // A topic may have been created again since the last tick.
+        self.follow_topic_names(&name);
+        for (item, _) in commit.items.iter().zip(&each).filter(|(_, it)| it.1.is_ok()) {
+            let at = item.partition;
+            // Only a queue starts at 0 in a partition without an offset. Another group takes the
+            // given offset.
+            let takes_given_offset = !was_queue && !self.has_offset(&name, at);
+            self.begin_topic(&name, at);
+            let old = self.groups.table.get(&name).and_then(|group| group.offsets.get(&at));
+            let has_begun =
+                !takes_given_offset && old.is_some_and(|old| old.offset >= Offset::ZERO);
+            if start == QueueStart::Create && has_begun {
+                continue;
             }
-            QueueStep::Open { may_add_topic: false, .. } if !has_topic(groups, &name, at) => {
-                groups.needs_barrier = true;
-                Some(StepOutcome::ForeignTopic)
+            // The first save follows the time of the commit, so two commits must differ in it.
+            let commit_time = self.groups.later_commit_time(&name, at, self.context.wall);
+            let offset = CommittedOffset {
+                offset: item.offset.max(Offset::NONE),
+                leader_epoch: own_epoch(item.leader_epoch),
+                metadata: item.metadata.clone(),
+                commit_time,
+            };
+            // A crash between these records leaves the saves, and so the state before the reset.
+            self.groups.write_offset(&name, at, offset, self.context);
+            self.groups.forget_saves(&name, at);
+        }
+        self.follow_topic_names(&name);
+        Ok(each)
+    }
+
+    pub(crate) fn check_start(&self, commit: &Commit, start: QueueStart) -> Result<(), GroupError> {
+        let name = commit.group.as_str();
+        check_written(name, commit.items.len())?;
+        match (self.groups.table.existing_queue(name, self.context), start) {
+            (Ok(_), QueueStart::Create) => return Ok(()),
+            (
+                Err(GroupError::UnknownQueue { .. }),
+                QueueStart::Create | QueueStart::ResetOrCreate,
+            ) => {
+                return self.groups.limits(self.context).check_new_group(name);
             }
-            QueueStep::Open { leader_epoch, .. } => open(groups, &name, at, leader_epoch, context)
-                .map(|state| {
-                    opened_bytes += state.saves.iter().map(Save::bytes).sum::<usize>();
-                    StepOutcome::Opened { state }
-                }),
-            QueueStep::Compare { basis } => (current_basis(groups, &name, at) == Some(basis))
-                .then(|| confirmation(groups, &name, at, context)),
-            QueueStep::Save { save } => store_save(groups, &name, at, save, context)
-                .then(|| confirmation(groups, &name, at, context)),
+            (Ok(_), _) | (Err(GroupError::NotQueue { .. }), QueueStart::Create) => {}
+            (Err(error), _) => return Err(error),
+        }
+        if let Some(group) = self.groups.table.get(name).filter(|group| !group.is_empty()) {
+            return Err(GroupError::NotEmpty {
+                group: name.to_owned(),
+                members: group.named_members(),
+            });
+        }
+        if self.groups.pending_offsets.count(name) > 0 {
+            return Err(TransactionError::PendingOffsets { group: name.to_owned() }.into());
+        }
+        Ok(())
+    }
+
+    fn has_offset(&self, name: &Name, at: TopicPartition) -> bool {
+        self.groups.table.get(name).is_some_and(|group| group.offsets.contains_key(&at))
+    }
+
+    /// Whether the queue has an offset in any partition of the topic of `at`.
+    pub(crate) fn has_topic(&self, name: &Name, at: TopicPartition) -> bool {
+        let has_other = |group: &Group| group.offsets.keys().any(|it| it.topic == at.topic);
+        self.has_offset(name, at) || self.groups.table.get(name).is_some_and(has_other)
+    }
+
+    /// Gives the partition an offset if it has none. In a topic that is new to the queue, all
+    /// partitions get an empty offset, for which their leaders apply `share.auto.offset.reset`. A
+    /// partition that was added later starts at 0.
+    pub(crate) fn begin_topic(&mut self, name: &Name, at: TopicPartition) {
+        let Some(group) = self.groups.table.get(name).filter(|it| !it.offsets.contains_key(&at))
+        else {
+            return;
         };
-        outcomes.push(outcome.unwrap_or(StepOutcome::Refused));
-    }
-    if has_new_partition {
-        follow_topic_names(groups, &name, context);
-    }
-    let is_full =
-        groups.save_bytes() + context.save_bytes_elsewhere > groups.options.save_bytes_max;
-    Ok(QueueReply { outcomes, is_full })
-}
-
-/// Confirms a step, with `Hurry` if a member may wait at this leader while another is busy. Only a
-/// save with a summary makes a leader busy, so no leader of an earlier release gets `Hurry`.
-fn confirmation(
-    groups: &Groups,
-    name: &Name,
-    at: TopicPartition,
-    context: &GroupContext<'_>,
-) -> StepOutcome {
-    let hurries = groups.table.get(name).is_some_and(|group| group.spread.needs_hurry(at, context));
-    if hurries { StepOutcome::Hurry } else { StepOutcome::Confirmed }
-}
-
-fn open(
-    groups: &mut Groups,
-    name: &Name,
-    at: TopicPartition,
-    leader_epoch: LeaderEpoch,
-    context: &GroupContext<'_>,
-) -> Option<Opened> {
-    if !is_leader(groups, name, at, leader_epoch, context) {
-        return None;
-    }
-    begin_topic(groups, name, at, context);
-    let group = groups.table.get(name)?;
-    Some(Opened {
-        basis: current_basis(groups, name, at)?,
-        commit_epoch: group
-            .offsets
-            .get(&at)
-            .map_or(LeaderEpoch::UNCHECKED, |it| own_epoch(it.leader_epoch)),
-        saves: group.saves.get(&at).map(|chain| chain.saves().to_vec()).unwrap_or_default(),
-    })
-}
-
-/// Stores a save unless it repeats the newest save, and commits its start offset. Returns false if
-/// the save is refused.
-fn store_save(
-    groups: &mut Groups,
-    name: &Name,
-    at: TopicPartition,
-    save: Save,
-    context: &GroupContext<'_>,
-) -> bool {
-    let start = save.start;
-    let leader_epoch = save.end_epoch;
-    let basis = current_basis(groups, name, at);
-    let before = groups.table.get(name).and_then(|group| group.progress(at));
-    let has_finished_records =
-        before.is_some_and(|before| finished(save.progress) > finished(before.counts));
-    let is_busy = has_finished_records && save.summary().is_some_and(|it| it.has_backlog);
-    if basis != Some(Basis::Save { id: save.id }) {
-        let mut follows = basis == Some(save.follows);
-        if planted(Defect::StoreAnySave) {
-            follows = true;
+        let count = self.context.topics.with_id(at.topic).map_or(0, |facts| facts.partitions);
+        let partition = |index| TopicPartition::new(at.topic, PartitionIndex::new(index));
+        let all = (0..).take(count).map(partition);
+        let none = CommittedOffset { commit_time: self.context.wall, ..CommittedOffset::NONE };
+        if all.clone().any(|other| group.offsets.contains_key(&other)) {
+            // A queue that follows its source must not count as begun here before its first save.
+            let mut others = all.filter_map(|other| group.offsets.get(&other));
+            let is_copy = others.all(|other| other.leader_epoch == LeaderEpoch::COPIED);
+            let leader_epoch = if is_copy { LeaderEpoch::COPIED } else { none.leader_epoch };
+            let first = CommittedOffset { offset: Offset::ZERO, leader_epoch, ..none };
+            return self.groups.write(Record::Offset(Arc::clone(name), at, Some(first)));
         }
-        let is_valid = save.entries.len() <= ENTRIES_BYTES_MAX
-            && (save.slot == 0 || matches!(save.follows, Basis::Save { .. }));
-        if !(follows && is_valid && is_leader(groups, name, at, save.leader_epoch, context)) {
-            return false;
+        for each in all {
+            self.groups.write(Record::Offset(Arc::clone(name), each, Some(none.clone())));
         }
-        groups.write(Record::Save(Arc::clone(name), at, save.slot, Some(save)));
     }
-    if is_busy && let Some(group) = groups.table.get_mut(name) {
-        group.spread.note_busy(at, context);
+
+    /// Opens, compares and saves queue partitions for their leader.
+    pub(crate) fn answer_leader(&mut self, call: QueueCall) -> Result<QueueReply, GroupError> {
+        // Workers give up on a missing queue, so a deposed coordinator must not report one.
+        let queue = self.groups.table.existing_queue(&call.group, self.context);
+        self.groups.needs_barrier |= queue.is_err();
+        let name = queue?;
+        check_count(&name, call.steps.len())?;
+        // The open of a topic that was created again may come before the tick that notices it.
+        let has_new_partition = call.steps.iter().any(|(at, _)| !self.has_offset(&name, *at));
+        if has_new_partition {
+            self.follow_topic_names(&name);
+        }
+        let mut outcomes = Vec::with_capacity(call.steps.len());
+        let mut opened_bytes = 0;
+        for (at, step) in call.steps {
+            let outcome = match step {
+                QueueStep::Open { .. } if opened_bytes >= OPENED_BYTES_MAX => {
+                    Some(StepOutcome::Postponed)
+                }
+                QueueStep::Open { may_add_topic: false, .. } if !self.has_topic(&name, at) => {
+                    self.groups.needs_barrier = true;
+                    Some(StepOutcome::ForeignTopic)
+                }
+                QueueStep::Open { leader_epoch, .. } => {
+                    self.open(&name, at, leader_epoch).map(|state| {
+                        opened_bytes += state.saves.iter().map(Save::bytes).sum::<usize>();
+                        StepOutcome::Opened { state }
+                    })
+                }
+                QueueStep::Compare { basis } => (self.current_basis(&name, at) == Some(basis))
+                    .then(|| self.confirmation(&name, at)),
+                QueueStep::Save { save } => {
+                    self.store_save(&name, at, save).then(|| self.confirmation(&name, at))
+                }
+            };
+            outcomes.push(outcome.unwrap_or(StepOutcome::Refused));
+        }
+        if has_new_partition {
+            self.follow_topic_names(&name);
+        }
+        let save_bytes = self.groups.save_bytes() + self.context.save_bytes_elsewhere;
+        let is_full = save_bytes > self.groups.options.save_bytes_max;
+        Ok(QueueReply { outcomes, is_full })
     }
-    // Check this for a repeated save, too: a crash may have stored the save without its commit.
-    let committed = groups.table.get(name).and_then(|group| group.offsets.get(&at));
-    // The epoch of a reset is only an upper bound, but backups compare the epoch with a record's.
-    let is_superseded =
-        |old: &CommittedOffset| old.offset != start || old.leader_epoch > leader_epoch;
-    let has_advanced = committed.is_some_and(|old| (Offset::ZERO..start).contains(&old.offset));
-    if committed.is_none_or(is_superseded) {
-        let metadata = String::new();
-        let commit_time = context.wall;
-        let offset = CommittedOffset { offset: start, leader_epoch, metadata, commit_time };
-        groups.write_offset(name, at, offset, context);
-    } else if has_finished_records && let Some(group) = groups.table.get_mut(name) {
-        // One slow record keeps the start offset. Alerts must not take that for a queue that
-        // stands still.
-        group.figures.commits += 1;
+
+    /// Confirms a step, with `Hurry` if a member may wait at this leader while another is busy.
+    /// Only a save with a summary makes a leader busy, so no leader of an earlier release gets
+    /// `Hurry`.
+    fn confirmation(&self, name: &Name, at: TopicPartition) -> StepOutcome {
+        let queue = self.groups.table.get(name);
+        let hurries = queue.is_some_and(|group| group.spread.needs_hurry(at, self.context));
+        if hurries { StepOutcome::Hurry } else { StepOutcome::Confirmed }
     }
-    if (has_advanced || has_finished_records)
-        && let Some(group) = groups.table.get_mut(name)
-    {
-        group.figures.progressed(1, context.now);
+
+    fn open(
+        &mut self,
+        name: &Name,
+        at: TopicPartition,
+        leader_epoch: LeaderEpoch,
+    ) -> Option<Opened> {
+        if !self.is_leader(name, at, leader_epoch) {
+            return None;
+        }
+        self.begin_topic(name, at);
+        let group = self.groups.table.get(name)?;
+        Some(Opened {
+            basis: self.current_basis(name, at)?,
+            commit_epoch: group
+                .offsets
+                .get(&at)
+                .map_or(LeaderEpoch::UNCHECKED, |it| own_epoch(it.leader_epoch)),
+            saves: group.saves.get(&at).map(|chain| chain.saves().to_vec()).unwrap_or_default(),
+        })
     }
-    true
-}
 
-/// Whether the partition exists, and neither the metadata nor a save knows a later leader.
-fn is_leader(
-    groups: &Groups,
-    name: &Name,
-    at: TopicPartition,
-    epoch: LeaderEpoch,
-    context: &GroupContext<'_>,
-) -> bool {
-    let newest = groups.table.get(name).and_then(|group| group.newest_save(at));
-    context.topics.leader_epoch(at).is_some_and(|known| known <= epoch)
-        && newest.is_none_or(|save| save.leader_epoch <= epoch)
-}
+    /// Stores a save unless it repeats the newest save, and commits its start offset. Returns false
+    /// if the save is refused.
+    fn store_save(&mut self, name: &Name, at: TopicPartition, save: Save) -> bool {
+        let start = save.start;
+        let leader_epoch = save.end_epoch;
+        let basis = self.current_basis(name, at);
+        let before = self.groups.table.get(name).and_then(|group| group.progress(at));
+        let has_finished_records =
+            before.is_some_and(|before| finished(save.progress) > finished(before.counts));
+        let is_busy = has_finished_records && save.summary().is_some_and(|it| it.has_backlog);
+        if basis != Some(Basis::Save { id: save.id }) {
+            let mut follows = basis == Some(save.follows);
+            if planted(Defect::StoreAnySave) {
+                follows = true;
+            }
+            let is_valid = save.entries.len() <= ENTRIES_BYTES_MAX
+                && (save.slot == 0 || matches!(save.follows, Basis::Save { .. }));
+            if !(follows && is_valid && self.is_leader(name, at, save.leader_epoch)) {
+                return false;
+            }
+            self.groups.write(Record::Save(Arc::clone(name), at, save.slot, Some(save)));
+        }
+        if is_busy && let Some(group) = self.groups.table.get_mut(name) {
+            group.spread.note_busy(at, self.context);
+        }
+        // Check this for a repeated save, too: a crash may have stored the save without its commit.
+        let committed = self.groups.table.get(name).and_then(|group| group.offsets.get(&at));
+        // The epoch of a reset is only an upper bound, but backups compare the epoch with a
+        // record's.
+        let is_superseded =
+            |old: &CommittedOffset| old.offset != start || old.leader_epoch > leader_epoch;
+        let has_advanced = committed.is_some_and(|old| (Offset::ZERO..start).contains(&old.offset));
+        if committed.is_none_or(is_superseded) {
+            let metadata = String::new();
+            let commit_time = self.context.wall;
+            let offset = CommittedOffset { offset: start, leader_epoch, metadata, commit_time };
+            self.groups.write_offset(name, at, offset, self.context);
+        } else if has_finished_records && let Some(group) = self.groups.table.get_mut(name) {
+            // One slow record keeps the start offset. Alerts must not take that for a queue that
+            // stands still.
+            group.figures.commits += 1;
+        }
+        if (has_advanced || has_finished_records)
+            && let Some(group) = self.groups.table.get_mut(name)
+        {
+            group.figures.progressed(1, self.context.now);
+        }
+        true
+    }
 
-/// The state that the next save must follow.
-fn current_basis(groups: &Groups, name: &Name, at: TopicPartition) -> Option<Basis> {
-    let group = groups.table.get(name)?;
-    let commit = |committed: &CommittedOffset| Basis::Commit {
-        offset: committed.offset,
-        time: committed.commit_time,
-    };
-    let saved = group.newest_save(at).map(|save| Basis::Save { id: save.id });
-    saved.or_else(|| group.offsets.get(&at).map(commit))
-}
+    /// Whether the partition exists, and neither the metadata nor a save knows a later leader.
+    fn is_leader(&self, name: &Name, at: TopicPartition, epoch: LeaderEpoch) -> bool {
+        let newest = self.groups.table.get(name).and_then(|group| group.newest_save(at));
+        self.context.topics.leader_epoch(at).is_some_and(|known| known <= epoch)
+            && newest.is_none_or(|save| save.leader_epoch <= epoch)
+    }
 
-/// The start offsets of a queue with its saves, in the order of the partitions.
-pub(crate) fn export_queue(
-    groups: &Groups,
-    name: &str,
-    context: &GroupContext<'_>,
-) -> Result<Vec<ExportedSaves>, GroupError> {
-    let name = existing_queue(groups, name, context)?;
-    let Some(group) = groups.table.get(&name) else { return Ok(Vec::new()) };
-    let begun = group.offsets.iter().filter(|(_, committed)| committed.offset >= Offset::ZERO);
-    let export = |(at, committed): (&TopicPartition, &CommittedOffset)| ExportedSaves {
-        at: *at,
-        start: group.newest_save(*at).map_or(committed.offset, |save| save.start),
-        saves: group.saves.get(at).map(|chain| chain.saves().to_vec()).unwrap_or_default(),
-        is_outdated: group.is_outdated(*at, context.topics),
-    };
-    let mut exported: Vec<_> = begun.map(export).collect();
-    exported.sort_unstable_by_key(|it| it.at);
-    Ok(exported)
-}
+    /// The state that the next save must follow.
+    fn current_basis(&self, name: &Name, at: TopicPartition) -> Option<Basis> {
+        let group = self.groups.table.get(name)?;
+        let commit = |committed: &CommittedOffset| Basis::Commit {
+            offset: committed.offset,
+            time: committed.commit_time,
+        };
+        let saved = group.newest_save(at).map(|save| Basis::Save { id: save.id });
+        saved.or_else(|| group.offsets.get(&at).map(commit))
+    }
 
-/// The topics in which a group has offsets. An unknown group has none.
-pub(crate) fn topics_of(groups: &Groups, name: &str) -> Vec<TopicId> {
-    let Some(group) = groups.table.get(name) else { return Vec::new() };
-    let topics = group.offsets.keys().map(|at| at.topic);
-    topics.collect::<BTreeSet<_>>().into_iter().collect()
+    /// The start offsets of a queue with its saves, in the order of the partitions.
+    pub(crate) fn export(&self, name: &str) -> Result<Vec<ExportedSaves>, GroupError> {
+        let name = self.groups.table.existing_queue(name, self.context)?;
+        let Some(group) = self.groups.table.get(&name) else { return Ok(Vec::new()) };
+        let begun = group.offsets.iter().filter(|(_, committed)| committed.offset >= Offset::ZERO);
+        let export = |(at, committed): (&TopicPartition, &CommittedOffset)| ExportedSaves {
+            at: *at,
+            start: group.newest_save(*at).map_or(committed.offset, |save| save.start),
+            saves: group.saves.get(at).map(|chain| chain.saves().to_vec()).unwrap_or_default(),
+            is_outdated: group.is_outdated(*at, self.context.topics),
+        };
+        let mut exported: Vec<_> = begun.map(export).collect();
+        exported.sort_unstable_by_key(|it| it.at);
+        Ok(exported)
+    }
 }
 
 /// The number of offsets below the scanned end that need no more work.
@@ -365,4 +317,27 @@ fn finished(progress: QueueProgress) -> i64 {
     [available, locked, delayed, waiting, dead]
         .into_iter()
         .fold(end.get(), i64::saturating_sub_unsigned)
+}
+
+impl GroupTable {
+    /// The shared name of an existing queue.
+    pub(crate) fn existing_queue(
+        &self,
+        name: &str,
+        context: &GroupContext<'_>,
+    ) -> Result<Name, GroupError> {
+        check_queue(name, context)?;
+        match self.get_key_value(name) {
+            Some((name, group)) if group.is_queue() => Ok(Arc::clone(name)),
+            Some(_) => Err(GroupError::NotQueue { group: name.to_owned() }),
+            None => Err(GroupError::UnknownQueue { group: name.to_owned() }),
+        }
+    }
+
+    /// The topics in which a group has offsets. An unknown group has none.
+    pub(crate) fn topics_of(&self, name: &str) -> Vec<TopicId> {
+        let Some(group) = self.get(name) else { return Vec::new() };
+        let topics = group.offsets.keys().map(|at| at.topic);
+        topics.collect::<BTreeSet<_>>().into_iter().collect()
+    }
 }
