@@ -1,6 +1,6 @@
-//! The *former topics* of a group: it has offsets in them, but has left them for other topics.
+//! Finds the former topics of each group, and stores when the group has left them.
 //!
-//! They are no part of its lag, and their offsets expire although the group has members. The
+//! Such topics are no part of its lag, and their offsets expire although the group has members. The
 //! *departure*, which is the time at which the group left a topic, is stored, so that a load does
 //! not restart the retention.
 //!

@@ -18,6 +18,7 @@ use crate::viewer::Viewer;
 pub(crate) struct Member {
     /// `None` only while its records are being read.
     pub(crate) stored: Option<StoredMember>,
+    /// The partitions that the assignor has chosen for the member.
     pub(crate) target: Partitions,
     pub(crate) current: Current,
     /// The time at which its session expires.

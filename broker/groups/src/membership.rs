@@ -1,8 +1,7 @@
 //! Members joining, staying in and leaving groups, or being fenced.
 //!
 //! This file serves consumer groups and queues, whose members do all this with heartbeats;
-//! `classic/` has Kafka's older protocol. A *static* member has an instance id. It may leave for a
-//! while, and gets its partitions back when it returns.
+//! `classic/` has Kafka's older protocol. A static member may also leave for a while.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,8 +1,7 @@
 //! Committed offsets: committing, fetching, deleting and expiring them.
 //!
-//! A *strict* commit comes from Thalweg's own protocol, which checks more than Kafka's. A *pending*
-//! offset belongs to a transaction that has not ended. An *empty entry* only notes that the group
-//! reads a partition, in which it has committed nothing.
+//! Commits in Thalweg's own protocol are [strict](Commit::is_strict). An *empty entry* only notes
+//! that the group reads a partition, in which it has committed nothing.
 
 use std::sync::Arc;
 

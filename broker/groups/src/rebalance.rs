@@ -1,8 +1,7 @@
 //! Rebalances: computes targets, revokes partitions, and assigns those that are free.
 //!
-//! A member's *target* is the set of partitions that the assignor has chosen for it. Its *report*
-//! is the list of owned partitions in its heartbeat. Each heartbeat moves it one step towards its
-//! target:
+//! A member's *report* is the list of owned partitions in its heartbeat. Each heartbeat moves the
+//! member one step towards its [target](Member::target):
 //!
 //! ```text
 //! revoked:   the member's epoch increases, and `revoking` contains the partitions to release;

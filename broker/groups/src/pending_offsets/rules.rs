@@ -1,8 +1,5 @@
-//! Commits within transactions, their markers, and orphans among them.
-//!
-//! An offset that a transaction commits is *pending* until the *marker* with the outcome arrives.
-//! The transactions of a producer are numbered, and a commit's *permit* is the number of its
-//! transaction. An *orphan* is a transaction that no coordinator knows, so that it gets no marker.
+//! Commits within transactions: adds each [`PendingOffset`], resolves it when its marker arrives,
+//! and aborts the orphans, which get no marker.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! The saves of one queue partition that count: the newest snapshot, and the deltas that follow it.
 //!
-//! A save is the progress of a queue as a partition's leader has stored it. Its *slot* is a part of
-//! its record's key: 0 for a snapshot, and from 1 on for the deltas.
+//! The *slot* of a [`Save`] is a part of its record's key: 0 for a snapshot, and from 1 on for the
+//! deltas.
 
 use std::collections::BTreeSet;
 

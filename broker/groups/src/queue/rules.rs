@@ -1,9 +1,8 @@
 //! Creates and resets queues, and opens and saves their queue partitions.
 //!
 //! A *queue partition* is the state of a queue in one partition. The partition's leader *opens* it
-//! by reading the stored state from this shard, and sends its changes back as *saves*. Each save
-//! names its *basis*: the previous save, or else the committed offset. A save on an outdated basis
-//! is refused, so a deposed leader overwrites nothing.
+//! by reading the stored state from this shard, and sends its changes back as [`Save`]s. A save on
+//! an outdated [`Basis`] is refused, so a deposed leader overwrites nothing.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,8 +1,7 @@
 //! Markers: sending them after a decision, repeating them, and counting their confirmations.
 //!
-//! A *marker* tells a *participant*, a partition in the transaction, whether the transaction has
-//! committed or aborted. The transactions of a producer are numbered, and a participant accepts
-//! only writes whose number, their *permit*, is above that of its last marker.
+//! The transactions of a producer are numbered, and a participant accepts only writes whose number,
+//! their *permit*, is above that of its last marker.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -3,8 +3,7 @@
 //! A participant is a partition. For the offsets of a group, it is the group's shard of
 //! `__consumer_offsets`.
 //!
-//! A *pair* is a producer id with its epoch. An *instance* is one run of the producer that uses a
-//! transactional id.
+//! An *instance* is one run of the producer that uses a transactional id.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Decides the requests about a transactional id.
 //!
-//! A *pair* is a producer id with its epoch. The table compares the request's pair with the fields
-//! of `StoredTransaction`: `current` may write, `previous` preceded it, `open` is the undecided
+//! The table compares the request's `ProducerPair` with the fields of
+//! `StoredTransaction`: `current` may write, `previous` preceded it, `open` is the undecided
 //! transaction, `ending` is a decided transaction with unconfirmed markers, and `decided` is the
 //! last decision.
 //!
