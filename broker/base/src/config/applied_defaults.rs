@@ -14,23 +14,12 @@ use std::collections::BTreeMap;
 use thalweg_protocol::BrokerId;
 
 use super::defaults::Defaults;
-use super::topic::TopicConfig;
+use super::topic::{TOPIC_KEYS, TopicConfig};
 use super::topic_description::TopicSources;
 use super::topic_entries::TopicOverrides;
 use super::topic_values::{CleanupPolicy, TopicValue};
 
 const CLEANUP_POLICY: &str = "cleanup.policy";
-
-/// The limits after which data is removed. A negative number means no limit.
-const LIMITS: [&str; 7] = [
-    "delete.retention.ms",
-    "max.compaction.lag.ms",
-    "min.compaction.lag.ms",
-    "producer.id.expiration.ms",
-    "retention.bytes",
-    "retention.ms",
-    "trash.ms",
-];
 
 /// The defaults that apply on one broker.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,7 +34,7 @@ impl AppliedDefaults {
     pub fn new(cluster: Defaults, own: &Defaults, reported: &[Defaults]) -> Self {
         let all: Vec<&Defaults> = reported.iter().chain([own]).collect();
         let mut topics = BTreeMap::clone(&own.topics);
-        for key in LIMITS.into_iter().chain([CLEANUP_POLICY]) {
+        for key in keys_that_remove_data() {
             if all.iter().any(|defaults| defaults.topics.contains_key(key)) {
                 topics.extend(removing_least(key, &all).map(|value| (key.to_owned(), value)));
             }
@@ -74,9 +63,16 @@ impl AppliedDefaults {
     }
 }
 
+fn keys_that_remove_data() -> impl Iterator<Item = &'static str> {
+    TOPIC_KEYS.iter().filter(|key| key.removes_data).map(|key| key.name)
+}
+
 /// The value of the topic setting `key` that removes only what each of `all` would remove. `None`
 /// if the setting removes nothing.
 fn removing_least(key: &str, all: &[&Defaults]) -> Option<String> {
+    if !keys_that_remove_data().any(|name| name == key) {
+        return None;
+    }
     let configs: Vec<TopicConfig> = all.iter().map(|defaults| defaults.resolve()).collect();
     if key == CLEANUP_POLICY {
         let policies = configs.iter().map(|config| config.cleanup_policy);
@@ -84,7 +80,7 @@ fn removing_least(key: &str, all: &[&Defaults]) -> Option<String> {
     }
     let limits = configs.iter().filter_map(|config| config.text(key)?.parse::<i64>().ok());
     let longest = limits.max_by_key(|limit| (*limit < 0, *limit));
-    longest.filter(|_| LIMITS.contains(&key)).map(|limit| limit.to_string())
+    longest.map(|limit| limit.to_string())
 }
 
 fn common_policy(first: CleanupPolicy, second: CleanupPolicy) -> CleanupPolicy {

@@ -37,13 +37,17 @@ pub(super) struct TopicKey {
     pub(super) normal: fn(&Raw) -> Option<String>,
     /// The default, in the format of Kafka's tools.
     pub(super) default: fn() -> String,
+    /// Whether the setting decides when data is removed, so that the brokers must agree on its
+    /// default (`applied_defaults.rs`). A negative number then means no limit.
+    pub(super) removes_data: bool,
 }
 
 /// Declares the topic settings.
 macro_rules! topic_settings {
     ($(
         $(#[doc = $doc:literal])+
-        $field:ident: $type:ty = $key:literal, $default:expr, $unit:ident $range:expr, $allowed:literal;
+        $field:ident: $type:ty = $key:literal, $default:expr, $unit:ident $range:expr, $allowed:literal
+        $(, removes_data: $removes_data:literal)?;
     )*) => {
         /// The effective settings of one topic: its own, or the broker's, or the defaults.
         #[derive(Clone, Debug, PartialEq)]
@@ -72,6 +76,7 @@ macro_rules! topic_settings {
                     Some(value.text())
                 },
                 default: || TopicValue::text(&TopicConfig::default().$field),
+                removes_data: false $(|| $removes_data)?,
             },
         )*];
 
@@ -126,7 +131,7 @@ topic_settings! {
     /// How old records are removed: "delete" deletes segments by age and size, "compact" keeps the
     /// last record of each key, and "" keeps all records.
     cleanup_policy: CleanupPolicy = "cleanup.policy", CleanupPolicy::Delete, Count ANY,
-        "\"delete\", \"compact\", \"compact,delete\" or \"\"";
+        "\"delete\", \"compact\", \"compact,delete\" or \"\"", removes_data: true;
     /// The level for compression.type=gzip: 1 is fast, 9 is small; -1 means 6.
     compression_gzip_level: i32 = "compression.gzip.level", -1, Count (-1, 9),
         "a whole number from -1 to 9";
@@ -141,7 +146,7 @@ topic_settings! {
         "a whole number from -131072 to 22";
     /// How long a compacted topic keeps tombstones, in ms.
     delete_retention_ms: i64 = "delete.retention.ms", DAY_MS, Ms (0, i64::MAX),
-        "a time of 0 ms or more (such as 86400000 or 1d)";
+        "a time of 0 ms or more (such as 86400000 or 1d)", removes_data: true;
     /// When acks=all is acknowledged: once every in-sync replica has synced the batch to disk, or
     /// has it in memory as in Kafka.
     durability: Durability = "durability", Durability::Synced, Count ANY,
@@ -164,7 +169,7 @@ topic_settings! {
     /// The longest time until an outdated record is removed, however small the uncompacted share of
     /// the log is, in ms. The default stands for seven days after `min.compaction.lag.ms`.
     max_compaction_lag_ms: i64 = "max.compaction.lag.ms", i64::MAX, Ms (1, i64::MAX),
-        "a time of 1 ms or more (such as 86400000 or 1d)";
+        "a time of 1 ms or more (such as 86400000 or 1d)", removes_data: true;
     /// The largest batch that a producer may send, in bytes, as it is stored. It must also fit into
     /// a segment and into a request (`limits.frame_bytes_max`).
     max_message_bytes: u32 = "max.message.bytes", 1_048_588, Bytes (0, I32_MAX),
@@ -185,7 +190,7 @@ topic_settings! {
         "a number from 0 to 1";
     /// The minimum time for which compaction keeps a record, in ms.
     min_compaction_lag_ms: i64 = "min.compaction.lag.ms", 0, Ms (0, i64::MAX),
-        "a time of 0 ms or more (such as 60000 or 1min)";
+        "a time of 0 ms or more (such as 60000 or 1min)", removes_data: true;
     /// The minimum number of in-sync replicas for acks=all. With fewer, such batches are refused.
     /// If it is set nowhere, a new topic with three or more replicas gets 2. A value above the
     /// number of replicas counts as that number.
@@ -195,7 +200,7 @@ topic_settings! {
     preallocate: bool = "preallocate", true, Count ANY, "true or false";
     /// How long an idle idempotent producer is remembered, in ms.
     producer_id_expiration_ms: i64 = "producer.id.expiration.ms", DAY_MS, Ms (1, i64::MAX),
-        "a time of 1 ms or more (such as 86400000 or 1d)";
+        "a time of 1 ms or more (such as 86400000 or 1d)", removes_data: true;
     /// Whether a tiered topic stops its uploads. Its records in the store stay readable until they
     /// expire.
     remote_log_copy_disable: bool = "remote.log.copy.disable", false, Count ANY, "true or false";
@@ -209,11 +214,11 @@ topic_settings! {
     /// The size above which a partition's oldest records are deleted, in bytes; a negative number
     /// means no limit.
     retention_bytes: i64 = "retention.bytes", -1, Bytes ANY,
-        "a size of 0 bytes or more (such as 10GiB), or -1 for no bound";
+        "a size of 0 bytes or more (such as 10GiB), or -1 for no bound", removes_data: true;
     /// How long a record is kept, in ms, from the later of its timestamp and its append; -1 means
     /// no limit. It is deleted at most a tenth of this time and three minutes later.
     retention_ms: i64 = "retention.ms", 7 * DAY_MS, Ms (-1, i64::MAX),
-        "a time of 0 ms or more (such as 604800000 or 7d), or -1 for no bound";
+        "a time of 0 ms or more (such as 604800000 or 7d), or -1 for no bound", removes_data: true;
     /// The size at which a segment is closed and the next one started, in bytes.
     segment_bytes: u32 = "segment.bytes", 1_073_741_824, Bytes (SEGMENT_BYTES_MIN, I32_MAX),
         "a size from 14 to 2147483647 bytes (such as 1073741824 or 1GiB)";
@@ -225,7 +230,7 @@ topic_settings! {
     /// its deletion final. A younger topic stays as long as it has existed, but at least ten
     /// minutes. A full disk ends the time early.
     trash_ms: i64 = "trash.ms", DAY_MS, Ms (0, i64::MAX),
-        "a time of 0 ms or more (such as 86400000 or 1d)";
+        "a time of 0 ms or more (such as 86400000 or 1d)", removes_data: true;
     /// Accepted for Kafka's tools, without effect. `thalweg cluster elect --unclean` elects a
     /// leader that may lack records.
     unclean_leader_election_enable: bool = "unclean.leader.election.enable", false, Count ANY,
