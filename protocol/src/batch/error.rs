@@ -1,6 +1,7 @@
 //! Errors in record batches.
 
 use super::compression::Compression;
+use super::refused_record::RefusedRecord;
 use crate::ErrorCode;
 
 /// The reason why a batch is invalid, with position and values.
@@ -123,7 +124,11 @@ pub enum BatchError {
         found: i64,
     },
     /// A record's timestamp is too far from the broker's time.
-    #[error("record {index}: timestamp {found} {}", bound(*found, *timestamp_min, *timestamp_max))]
+    #[error(
+        "{} timestamp {found} {}",
+        RefusedRecord(*index),
+        bound(*found, *timestamp_min, *timestamp_max)
+    )]
     Timestamp {
         /// The record's index in the batch.
         index: i32,
@@ -144,7 +149,10 @@ pub enum BatchError {
     )]
     LinkedBlocks,
     /// Records for a compacted topic have no key.
-    #[error("record {}: no key, and the topic is compacted", indexes.first().unwrap_or(&0))]
+    #[error(
+        "{} no key, and the topic is compacted",
+        RefusedRecord(indexes.first().copied().unwrap_or(0))
+    )]
     KeyMissing {
         /// The records' indexes in the batch: the first ones, if there are many.
         indexes: Vec<i32>,

@@ -24,6 +24,7 @@ mod reader;
 mod recompressor;
 mod record;
 mod records;
+mod refused_record;
 mod rewriter;
 mod scratch;
 mod visitor;
@@ -46,6 +47,7 @@ pub use reader::{Batch, BatchReader};
 pub use recompressor::Recompressor;
 pub use record::{HeaderRef, Headers, HeadersIter, HeadersRef, Record, RecordRef};
 pub use records::{OwnedRecords, RecordIter, Records};
+pub use refused_record::RefusedRecord;
 pub use rewriter::{BatchRewriter, cut_below, excerpt, offsets_only, without_records};
 #[expect(deprecated, reason = "the released name stays")]
 pub use scratch::INFLATED_BYTES_MAX;

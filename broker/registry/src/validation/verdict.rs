@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use thalweg_protocol::batch::RefusedRecord;
 use thalweg_schema_formats::SchemaKey;
 
 use super::listing::Subjects;
@@ -70,7 +71,7 @@ pub struct Finding {
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { part, subjects, first, .. } = self;
-        write!(f, "record {first}: the {part} ")?;
+        write!(f, "{} the {part} ", RefusedRecord(*first))?;
         match self.schema {
             Some(SchemaKey::Id(id)) => write!(f, "has schema id {id}, ")?,
             Some(SchemaKey::Guid(guid)) => write!(f, "has schema guid {guid}, ")?,

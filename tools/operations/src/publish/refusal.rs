@@ -1,12 +1,13 @@
 //! Finds the record because of which a broker has refused a whole batch.
 
 use thalweg_client::{Receipt, SendError};
+use thalweg_protocol::batch::RefusedRecord;
 
 /// The index in its batch of the record that a refusal names.
 pub fn invalid_index(error: &SendError) -> Option<u32> {
     let SendError::Refused { message, .. } = error else { return None };
-    let (_, rest) = message.split_once("record ")?;
-    rest.split_once(':')?.0.parse().ok()
+    let RefusedRecord(index) = RefusedRecord::named_in(message)?;
+    u32::try_from(index).ok()
 }
 
 /// The refusal of a batch, if the record of this receipt has caused it.
