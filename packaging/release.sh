@@ -20,14 +20,14 @@ printf '%s\n' "$current" "$version" | sort --check=quiet --version-sort || refus
 [ -z "$(git status --porcelain)" ] || refuse "this clone has changes; commit or remove them"
 newest=$(grep --max-count=1 '^## ' CHANGELOG.md)
 case $newest in
-    "## $version") ;;
-    "## Unreleased") ! grep --quiet --line-regexp "## $version" CHANGELOG.md || refuse "CHANGELOG.md has $version already" ;;
-    *) refuse "CHANGELOG.md must begin with '## Unreleased' or '## $version', not with '$newest'" ;;
+    "## $version ("*) ;;
+    "## Unreleased") ! grep --quiet "^## $version " CHANGELOG.md || refuse "CHANGELOG.md has $version already" ;;
+    *) refuse "CHANGELOG.md must begin with '## Unreleased' or '## $version (DATE)', not with '$newest'" ;;
 esac
 
 python3 -B scripts/client-api/check.py --release
 packaging/version.sh "$version"
-sed -i "s/^## Unreleased$/## $version/" CHANGELOG.md
+sed -i "s/^## Unreleased$/## $version ($(date --utc +%F))/" CHANGELOG.md
 git diff --quiet || git commit --quiet --all --message "release: make the workspace $version"
 for target in x86_64-unknown-linux-musl aarch64-unknown-linux-musl; do
     packaging/package.sh "$target"
