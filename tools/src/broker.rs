@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustix::process::Signal;
-use thalweg_harness::poll;
-use thalweg_harness::process::{self, Process};
+use thalweg_launcher::poll;
+use thalweg_launcher::process::{self, Process};
 use thalweg_operations::failure::Failure;
 use tokio::task::spawn_blocking;
 

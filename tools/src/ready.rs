@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use thalweg_broker::config::Address;
-use thalweg_harness::http;
+use thalweg_launcher::http;
 use thalweg_operations::failure::Failure;
 
 use crate::console::Console;

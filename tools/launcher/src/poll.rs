@@ -20,6 +20,6 @@ pub async fn poll<T>(time_max: Duration, mut check: impl AsyncFnMut() -> Option<
 
 /// The pause before the next check. It grows, so that a short wait ends promptly and a long wait
 /// costs little.
-pub(crate) fn pause_after(waited: Duration) -> Duration {
+pub fn pause_after(waited: Duration) -> Duration {
     (waited / 10).clamp(Duration::from_millis(1), Duration::from_millis(20))
 }

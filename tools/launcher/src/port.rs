@@ -30,8 +30,7 @@ impl ClosedPort {
         Ok(Self { address: address.to_string(), port: address.port(), _socket: socket })
     }
 
-    /// Reserves a free port, or panics.
-    #[cfg(feature = "testing")]
+    /// Reserves a free port for a test, or panics.
     pub fn reserve() -> Self {
         Self::bind(0).expect("a port is free")
     }

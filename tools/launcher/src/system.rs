@@ -1,4 +1,4 @@
-//! The parts of the harness that differ between Linux and macOS.
+//! The parts of this package that differ between Linux and macOS.
 
 #[cfg(target_os = "linux")]
 mod sock_diag;

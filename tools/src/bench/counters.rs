@@ -1,6 +1,6 @@
 //! Counters of a broker, read from its `/metrics`.
 
-use thalweg_harness::Metrics;
+use thalweg_launcher::Metrics;
 use thalweg_operations::failure::Failure;
 
 use super::http_port::HttpPort;

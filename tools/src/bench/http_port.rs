@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use thalweg_broker::config::Address;
 use thalweg_client::Addresses;
-use thalweg_harness::http::get_over;
+use thalweg_launcher::http::get_over;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::printable;
 use thalweg_tls::{ClientConfig, FileError, Identity, Stream, Trust, client_config, server_name};

@@ -8,7 +8,7 @@ use thalweg_broker::base::process_cpu;
 use thalweg_client::{
     Admin, AdminError, Client, ClientBuilder, DeleteTopic, DescribedTopic, NewTopic,
 };
-use thalweg_harness::process::ANY_PORT;
+use thalweg_launcher::process::ANY_PORT;
 use thalweg_operations::advertised;
 use thalweg_operations::failure::Failure;
 

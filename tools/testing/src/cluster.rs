@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thalweg_broker::cluster::Image;
 use thalweg_client::{BrokerId, Client, ClientBuilder};
-use thalweg_harness::poll;
+use thalweg_launcher::poll;
 
 use crate::broker::TestBroker;
 use crate::node::{build_client, client_builder, in_thread, start_together};

@@ -7,7 +7,7 @@ use thalweg_broker::cluster::Image;
 use thalweg_broker::config::{Address, BrokerConfig};
 use thalweg_broker::{Broker, StartError};
 use thalweg_client::{Client, ClientBuilder};
-use thalweg_harness::ClosedPort;
+use thalweg_launcher::ClosedPort;
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
 
 /// A broker that may be stopped, with its ports. A drop abandons the broker.

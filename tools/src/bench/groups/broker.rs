@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use thalweg_client::{Client, NewTopic};
-use thalweg_harness::process::ANY_PORT;
+use thalweg_launcher::process::ANY_PORT;
 use thalweg_operations::failure::Failure;
 
 use super::super::counters::Counters;

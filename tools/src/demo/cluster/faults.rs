@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerId, DescribedTopic, DescribedVoter, PartitionIndex};
-use thalweg_harness::proxy::Peer;
+use thalweg_launcher::proxy::Peer;
 use thalweg_operations::failure::Failure;
 use tokio::time::{interval, sleep, timeout};
 

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use rustix::process::Signal;
 use thalweg_client::BrokerId;
-use thalweg_harness::process::ANY_PORT;
-use thalweg_harness::proxy::{Backend, Network};
+use thalweg_launcher::process::ANY_PORT;
+use thalweg_launcher::proxy::{Backend, Network};
 use thalweg_operations::failure::Failure;
 
 use crate::broker::Broker;

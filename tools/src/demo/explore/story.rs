@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use thalweg_client::Client;
-use thalweg_harness::process::ANY_PORT;
+use thalweg_launcher::process::ANY_PORT;
 use thalweg_operations::failure::Failure;
 use tokio::time::timeout;
 

@@ -5,13 +5,12 @@ use std::process::Command;
 use std::sync::Arc;
 
 use rustix::process::Signal;
+use thalweg_launcher::process::{self, ANY_PORT, Announcement, Process};
+use thalweg_launcher::{ClosedPort, Metrics};
 
 use super::command::{Ran, run, thalweg, wait};
 use super::defect::VARIABLE;
 use super::wait::{DEADLINE, get_blocking, until_blocking};
-use crate::metrics::Metrics;
-use crate::port::ClosedPort;
-use crate::process::{self, ANY_PORT, Announcement, Process};
 
 /// Tests write little, so they may run on a disk that is nearly full.
 const FREE_BYTES_MIN: &str = "storage.free_bytes_min=1MiB";

@@ -7,9 +7,9 @@ use std::sync::mpsc;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+use thalweg_launcher::process;
 
 use super::wait::DEADLINE;
-use crate::process;
 
 /// The path of a program that Cargo has built before the tests, such as `thalweg` or
 /// `examples/admin`.

@@ -5,11 +5,11 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
 use rustix::process::Signal;
+use thalweg_launcher::process::Process;
 
 use super::broker::Broker;
 use super::command::wait;
 use super::wait::DEADLINE;
-use crate::process::Process;
 
 /// The output of a process.
 #[derive(Debug, Default)]

@@ -1,4 +1,4 @@
-//! The support that the tests of all packages share.
+//! Brokers, commands, waits and sample data for tests.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,

@@ -3,11 +3,11 @@
 use std::fmt::{Debug, Display};
 use std::time::Duration;
 
+use thalweg_launcher::{pause_after, poll};
 use tokio::time::Instant;
 
 use super::environment::runtime;
 use crate::http;
-use crate::poll::{pause_after, poll};
 
 /// The timeout for conditions and other processes, long enough for very busy machines: on two cores
 /// with eighteen busy threads, `promtool` took more than a minute to test the alerts.

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use crate::process::command;
+use thalweg_launcher::process::command;
 
 /// The variable in which the product looks for planted defects.
 pub(crate) const VARIABLE: &str = "THALWEG_DEFECT";
