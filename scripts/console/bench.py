@@ -21,7 +21,7 @@ from pathlib import Path
 from browser import Failure
 from cluster import Cluster, cluster
 
-EARTHQUAKES = Path(__file__).resolve().parents[2] / "tools/data/earthquakes.jsonl"
+EARTHQUAKES = Path(__file__).resolve().parents[2] / "tools/demo/data/earthquakes.jsonl"
 BODY_BYTES = 8_000_000
 # The widest topic whose page still reads the newest records of all partitions.
 TOPIC_PARTITIONS = 500

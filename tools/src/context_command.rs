@@ -1,4 +1,4 @@
-//! The commands of `thalweg context`.
+//! `thalweg context`: stores connections under names.
 
 use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
@@ -6,10 +6,9 @@ use serde::Serialize;
 use thalweg_client::Client;
 use thalweg_operations::failure::Failure;
 
-use super::credentials::Credentials;
-use super::file::{Context, Contexts};
 use crate::complete;
 use crate::console::Console;
+use crate::context::{Context, Contexts, Credentials};
 use crate::table::Table;
 
 /// The subcommands of `thalweg context`.

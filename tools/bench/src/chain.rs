@@ -63,7 +63,7 @@ pub(super) struct Checker {
 
 /// Numbers of faulty records, by kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(super) struct Verdict {
     pub(super) checked: u64,
     pub(super) missing: u64,

@@ -5,12 +5,12 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use thalweg_client::Receipt;
+use thalweg_command::runtime::spawn;
 use thalweg_operations::clock::Started;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
 use super::latency::Latencies;
-use crate::runtime::spawn;
 
 /// More than the number of measured records that fit in a producer's memory. When the queue is
 /// full, writers wait: dropping samples would hide the longest latencies.

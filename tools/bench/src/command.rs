@@ -1,6 +1,9 @@
 //! The sub-commands of `thalweg bench`.
 
 use clap::Subcommand;
+use thalweg_command::console::{Console, Paint};
+use thalweg_command::runtime::runtime;
+use thalweg_command::signals::until_interrupted;
 use thalweg_operations::failure::Failure;
 
 use super::curve::{Curve, Plot, PlotArgs, check_target, table};
@@ -14,12 +17,9 @@ use super::report::Report;
 use super::run::run;
 use super::show::show;
 use super::transactions::TransactionsArgs;
-use crate::console::{Console, Paint};
-use crate::runtime::runtime;
-use crate::signals::until_interrupted;
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum BenchCommand {
+pub enum BenchCommand {
     /// Memory, disk, loopback and a bare produce loop of this machine, without a broker
     Machine(MachineArgs),
     /// Producers: records per second, and the time until each is acknowledged
@@ -48,7 +48,7 @@ pub(crate) enum BenchCommand {
 }
 
 impl BenchCommand {
-    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+    pub fn run(self, console: &mut Console) -> Result<(), Failure> {
         if cfg!(debug_assertions) && !matches!(self, Self::Plot(_)) {
             console.note("warning: this is a debug build, which is many times slower: measure with the one of `make release`");
         }

@@ -3,6 +3,10 @@
 use std::io;
 
 use serde::Serialize;
+use thalweg_command::console::{Console, Paint};
+use thalweg_command::runtime::runtime;
+use thalweg_command::signals::until_interrupted;
+use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::grouped;
 
@@ -10,13 +14,9 @@ use super::latency::Latencies;
 use super::machine::{Machine, machine_line};
 use super::number::rounded;
 use super::progress::Progress;
-use crate::console::{Console, Paint};
-use crate::runtime::runtime;
-use crate::signals::until_interrupted;
-use crate::table::Table;
 
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(super) struct Figure {
     pub(super) what: String,
     pub(super) value: f64,
@@ -67,7 +67,7 @@ pub(super) fn show_figures<'a>(
 }
 
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Report {
     pub(super) workload: &'static str,
     pub(super) figures: Vec<Figure>,

@@ -7,16 +7,15 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use thalweg_broker::config::Address;
+use thalweg_base::config::Address;
 use thalweg_client::Addresses;
+use thalweg_command::context::{Context, Credentials, Login};
 use thalweg_launcher::http::get_over;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::printable;
 use thalweg_tls::{ClientConfig, FileError, Identity, Stream, Trust, client_config, server_name};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-
-use crate::context::{Context, Credentials, Login};
 
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(5);
 

@@ -67,7 +67,7 @@ fn micros(nanos: u64) -> f64 {
 
 /// Latencies in microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(super) struct Percentiles {
     pub(super) p50: f64,
     pub(super) p90: f64,

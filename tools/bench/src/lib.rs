@@ -1,5 +1,7 @@
 //! `thalweg bench`: measures a broker, and for comparison this machine without one.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! Owns the workloads, their measurements and the controls. A `plan` goes in and a `report` comes
 //! out; only `command` prints. Leaves no process, topic or file behind. Does not rate a result: it
 //! prints the result of the control next to it for comparison.
@@ -12,13 +14,15 @@ mod chain;
 mod collect;
 mod command;
 mod counters;
-pub(crate) mod curve;
-pub(crate) mod figure;
+mod curve;
+mod figure;
 mod folder;
 mod groups;
 mod http_port;
+#[cfg(feature = "json-schema")]
+pub mod json_schema;
 mod latency;
-pub(crate) mod machine;
+mod machine;
 mod number;
 mod options;
 mod outcome;
@@ -29,15 +33,16 @@ mod plan;
 mod progress;
 mod queue;
 mod read;
-pub(crate) mod report;
+mod report;
 mod retired;
 mod run;
 mod schedule;
 mod show;
 mod source;
 mod stamp;
+mod system;
 mod target;
 mod transactions;
 mod write;
 
-pub(crate) use command::BenchCommand;
+pub use command::BenchCommand;

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use thalweg_command::producer_options::{AcksName, CompressionName};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
@@ -11,7 +12,6 @@ use super::payload::Kind;
 use super::plan::{Durability, Limit, Plan, Workload};
 use super::stamp::STAMP_BYTES;
 use super::target::TargetArgs;
-use crate::produce::{AcksName, CompressionName};
 
 const DURATION_DEFAULT: Duration = Duration::from_secs(10);
 
@@ -22,7 +22,7 @@ const WARM_UP_PART: u64 = 10;
 const BATCH_BYTES_DEFAULT: usize = 1024 * 1024;
 
 #[derive(Clone, Debug, Args)]
-pub(crate) struct WorkloadArgs {
+pub struct WorkloadArgs {
     #[command(flatten)]
     pub(super) target: TargetArgs,
 
@@ -39,11 +39,11 @@ pub(crate) struct WorkloadArgs {
     pub(super) records: Option<u64>,
 
     /// Stop after this time
-    #[arg(short, long, value_name = "TIME", value_parser = crate::wait::parse)]
+    #[arg(short, long, value_name = "TIME", value_parser = thalweg_command::wait::parse)]
     pub(super) duration: Option<Duration>,
 
     /// How long to run before measuring; with --records, at most for a tenth of them
-    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = crate::wait::parse)]
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = thalweg_command::wait::parse)]
     pub(super) warm_up: Duration,
 
     /// Bytes of a record's value

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use thalweg_broker::base::own_cpu;
+use thalweg_base::own_cpu;
 use thalweg_client::{Offset, OffsetQuery};
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;

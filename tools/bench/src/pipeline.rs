@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use thalweg_client::Consumer;
+use thalweg_command::runtime::spawn;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use tokio::sync::watch;
@@ -14,7 +15,6 @@ use super::plan::{Limit, Plan, Workload};
 use super::read::{self, ReadOutcome, Start};
 use super::target::Target;
 use super::write::Writers;
-use crate::runtime::spawn;
 
 /// The same clients serve warm-up and measurement.
 pub(super) struct Pipeline {

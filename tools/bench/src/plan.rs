@@ -150,7 +150,7 @@ impl Plan {
 
 /// The plan in the JSON report.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(super) struct Settings {
     pub(super) partitions: i32,
     pub(super) replicas: usize,

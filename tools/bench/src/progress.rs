@@ -5,12 +5,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
+use thalweg_command::runtime::spawn;
 use thalweg_operations::clock::Started;
 use thalweg_operations::values;
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval};
-
-use crate::runtime::spawn;
 
 const TICK: Duration = Duration::from_millis(250);
 

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use thalweg_client::{ConsumeError, ConsumedBatch, Consumer, Offset, StartAt};
+use thalweg_command::runtime::spawn;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use tokio::sync::watch;
@@ -21,7 +22,6 @@ use super::outcome::Errors;
 use super::plan::{Limit, Plan};
 use super::stamp::Stamp;
 use super::target::Target;
-use crate::runtime::spawn;
 
 /// This many consecutive errors end a reader.
 const FAILURES_MAX: u32 = 16;

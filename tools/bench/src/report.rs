@@ -16,7 +16,7 @@ use super::plan::{Plan, Settings, Workload};
 use super::retired::Retired;
 
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Report {
     pub(super) workload: &'static str,
     /// The options of the run.

@@ -4,5 +4,5 @@ use serde::Serialize;
 
 /// A released JSON field that is always null.
 #[derive(Clone, Copy, Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Retired;

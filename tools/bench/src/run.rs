@@ -2,6 +2,7 @@
 
 use std::io;
 
+use thalweg_command::stderr::note;
 use thalweg_operations::failure::Failure;
 
 use super::folder::folder;
@@ -13,7 +14,6 @@ use super::plan::Plan;
 use super::progress::Progress;
 use super::report::Report;
 use super::target::{BROKERS, Target};
-use crate::stderr::note;
 
 /// Executes a plan, then measures its controls.
 pub(super) async fn run(

@@ -2,14 +2,14 @@
 
 use std::io;
 
+use thalweg_command::console::{Console, Paint};
+use thalweg_command::table::Table;
 use thalweg_operations::values::grouped;
 
 use super::chain::Verdict;
 use super::latency::Percentiles;
 use super::machine::{Control, Pauses, Waits, machine_line};
 use super::report::Report;
-use crate::console::{Console, Paint};
-use crate::table::Table;
 
 pub(super) fn show(console: &mut Console, report: &Report) -> io::Result<()> {
     let mut table = Table::new(&["measured", "#value", "#control", "of"]);

@@ -4,10 +4,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use thalweg_broker::base::process_cpu;
+use thalweg_base::process_cpu;
 use thalweg_client::{
     Admin, AdminError, Client, ClientBuilder, DeleteTopic, DescribedTopic, NewTopic,
 };
+use thalweg_command::broker::Broker;
+use thalweg_command::context::{self, Credentials, Prompt};
 use thalweg_launcher::process::ANY_PORT;
 use thalweg_operations::advertised;
 use thalweg_operations::failure::Failure;
@@ -15,8 +17,6 @@ use thalweg_operations::failure::Failure;
 use super::counters::Counters;
 use super::http_port::HttpPort;
 use super::plan::Plan;
-use crate::broker::Broker;
-use crate::context::{self, Credentials, Prompt};
 
 /// The setting with which embedded brokers leave some space on the disk.
 const FREE_BYTES_MIN: &str = "storage.free_bytes_min=1GiB";
@@ -55,7 +55,7 @@ pub(super) struct TargetArgs {
     http: Option<String>,
 
     /// How long to try before giving up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = crate::wait::parse)]
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = thalweg_command::wait::parse)]
     pub(super) timeout: Duration,
 
     /// Where to create the temporary folder for brokers and controls (default: on the disk of the

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use clap::Args;
 use thalweg_client::{Client, NewTopic, Producer, Record, TransactionalProducer};
+use thalweg_command::console::Console;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
@@ -21,7 +22,6 @@ use super::payload::{Kind, Payload};
 use super::plan::Durability;
 use super::progress::Progress;
 use super::target::{Target, TargetArgs, purge_topic};
-use crate::console::Console;
 
 const PARTITIONS: i32 = 2;
 
@@ -44,7 +44,7 @@ const COST_PERCENT_MAX: f64 = 5.0;
 
 /// Options of `thalweg bench transactions`.
 #[derive(Debug, Args)]
-pub(crate) struct TransactionsArgs {
+pub struct TransactionsArgs {
     #[command(flatten)]
     target: TargetArgs,
 
@@ -57,11 +57,11 @@ pub(crate) struct TransactionsArgs {
     transaction: String,
 
     /// The time for each of the two measurements and the two controls
-    #[arg(short, long, value_name = "TIME", default_value = "3s", value_parser = crate::wait::parse)]
+    #[arg(short, long, value_name = "TIME", default_value = "3s", value_parser = thalweg_command::wait::parse)]
     duration: Duration,
 
     /// The time between two commits at full speed
-    #[arg(long, value_name = "TIME", default_value = "100ms", value_parser = crate::wait::parse)]
+    #[arg(long, value_name = "TIME", default_value = "100ms", value_parser = thalweg_command::wait::parse)]
     commit_interval: Duration,
 }
 

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use thalweg_client::{Producer, SendError};
+use thalweg_command::runtime::spawn;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use tokio::runtime::Handle;
@@ -24,7 +25,6 @@ use super::plan::{Limit, Plan};
 use super::schedule::{Schedule, wait_until};
 use super::source::Source;
 use super::target::Target;
-use crate::runtime::spawn;
 use crate::system::disable_timer_slack;
 
 /// This many consecutive failures end a writer.

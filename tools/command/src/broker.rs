@@ -24,20 +24,20 @@ const LOG_LINES: usize = 12;
 
 /// A running broker, which is killed on drop.
 #[derive(Debug)]
-pub(crate) struct Broker {
+pub struct Broker {
     process: Process,
     folder: PathBuf,
     /// The address for clients.
-    pub(crate) address: String,
+    pub address: String,
     /// The address for metrics.
-    pub(crate) http: String,
-    pub(crate) pid: u32,
+    pub http: String,
+    pub pid: u32,
 }
 
 impl Broker {
     /// Starts this program as a broker, with its data in `folder`, on these addresses and with
     /// these settings.
-    pub(crate) async fn start(
+    pub async fn start(
         folder: &Path,
         address: &str,
         http: &str,
@@ -62,19 +62,19 @@ impl Broker {
     }
 
     /// Sends SIGKILL, so that the broker cannot write or sync anything. Waits for its end.
-    pub(crate) fn kill(mut self) -> Result<(), Failure> {
+    pub fn kill(mut self) -> Result<(), Failure> {
         let killed = self.process.kill();
         killed.map_err(|error| Failure::failed(format!("cannot kill the broker: {error}")))
     }
 
     /// Sends a signal to the process.
-    pub(crate) fn signal(&self, signal: Signal) -> Result<(), Failure> {
+    pub fn signal(&self, signal: Signal) -> Result<(), Failure> {
         let sent = self.process.signal(signal);
         sent.map_err(|error| Failure::failed(format!("cannot signal the broker: {error}")))
     }
 
     /// Sends SIGTERM, as an operator would; returns whether the stop was clean.
-    pub(crate) async fn stop(mut self) -> Result<bool, Failure> {
+    pub async fn stop(mut self) -> Result<bool, Failure> {
         let failed = |error| Failure::failed(format!("cannot stop the broker: {error}"));
         self.signal(Signal::TERM)?;
         let ended = poll(STOP_MAX, async || self.process.try_wait().transpose()).await;
@@ -83,7 +83,7 @@ impl Broker {
     }
 
     /// The last lines of the broker's log, for error messages.
-    pub(crate) fn log_end(&self) -> String {
+    pub fn log_end(&self) -> String {
         log_end(&self.folder)
     }
 }

@@ -17,7 +17,7 @@ use crate::{escape, wrap};
 
 /// How results are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum OutputFormat {
+pub enum OutputFormat {
     /// For people
     Table,
     /// For programs
@@ -28,7 +28,7 @@ pub(crate) enum OutputFormat {
 const BUFFER_BYTES: usize = 64 * 1024;
 
 /// Standard output and standard error.
-pub(crate) struct Console {
+pub struct Console {
     out: BufWriter<Box<dyn Write>>,
     format: OutputFormat,
     /// The terminal's width; `None` if the output is not a terminal.
@@ -43,7 +43,7 @@ pub(crate) struct Console {
 
 /// The style of a text on a terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Paint {
+pub enum Paint {
     Bold,
     Dim,
     Green,
@@ -52,7 +52,7 @@ pub(crate) enum Paint {
 
 impl Console {
     /// For the streams of this process.
-    pub(crate) fn new(format: OutputFormat) -> Self {
+    pub fn new(format: OutputFormat) -> Self {
         let out = io::stdout();
         Self {
             width: wrap::terminal_width(&out),
@@ -66,17 +66,17 @@ impl Console {
     }
 
     /// Whether results are printed as JSON.
-    pub(crate) fn is_json(&self) -> bool {
+    pub fn is_json(&self) -> bool {
         self.format == OutputFormat::Json
     }
 
     /// Whether standard output is a terminal.
-    pub(crate) const fn is_terminal(&self) -> bool {
+    pub const fn is_terminal(&self) -> bool {
         self.is_terminal
     }
 
     /// Whether standard error is a terminal, for progress bars and questions.
-    pub(crate) const fn errors_are_terminal(&self) -> bool {
+    pub const fn errors_are_terminal(&self) -> bool {
         self.errors_are_terminal
     }
 
@@ -93,27 +93,27 @@ impl Console {
     }
 
     /// Standard output, for records.
-    pub(crate) fn out(&mut self) -> &mut dyn Write {
+    pub fn out(&mut self) -> &mut dyn Write {
         &mut self.out
     }
 
     /// Writes bytes to standard output unchanged.
-    pub(crate) fn bytes(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub fn bytes(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.out.write_all(bytes)
     }
 
     /// Writes text to standard output, wrapped at the terminal's width. Its line ends stay.
-    pub(crate) fn line(&mut self, text: &str) -> io::Result<()> {
+    pub fn line(&mut self, text: &str) -> io::Result<()> {
         self.wrapped(&escape::lines(text))
     }
 
     /// Writes a line with names from clients, whose line ends are escaped, too.
-    pub(crate) fn heading(&mut self, text: &str) -> io::Result<()> {
+    pub fn heading(&mut self, text: &str) -> io::Result<()> {
         self.wrapped(&printable(text))
     }
 
     /// Like [`Self::line`], with a style for the part between `before` and `after`.
-    pub(crate) fn painted_line(
+    pub fn painted_line(
         &mut self,
         before: &str,
         paint: Paint,
@@ -132,17 +132,17 @@ impl Console {
     }
 
     /// Writes a table to standard output.
-    pub(crate) fn table(&mut self, table: &Table) -> io::Result<()> {
+    pub fn table(&mut self, table: &Table) -> io::Result<()> {
         self.table_indented(table, 0)
     }
 
     /// Writes a table with `blanks` spaces before each line.
-    pub(crate) fn table_indented(&mut self, table: &Table, blanks: usize) -> io::Result<()> {
+    pub fn table_indented(&mut self, table: &Table, blanks: usize) -> io::Result<()> {
         table.write(&mut self.out, &" ".repeat(blanks), self.colour, self.width)
     }
 
     /// Writes a JSON document as one line.
-    pub(crate) fn json(&mut self, value: &impl Serialize) -> Result<(), Failure> {
+    pub fn json(&mut self, value: &impl Serialize) -> Result<(), Failure> {
         self.document(serde_json::to_string(value))
     }
 
@@ -153,19 +153,18 @@ impl Console {
     }
 
     /// Writes a line to standard error.
-    #[expect(clippy::unused_self, reason = "both streams are reached through the console")]
-    pub(crate) fn note(&self, text: &str) {
+    pub fn note(&self, text: &str) {
         note(text);
     }
 
     /// Flushes the buffer.
-    pub(crate) fn flush(&mut self) -> io::Result<()> {
+    pub fn flush(&mut self) -> io::Result<()> {
         self.out.flush()
     }
 
     /// For commands that wait for something to print: flushes the buffer, and becomes ready with an
     /// error when the reader of the output has closed it.
-    pub(crate) fn poll_closed(&mut self, context: &mut Context<'_>) -> Poll<io::Error> {
+    pub fn poll_closed(&mut self, context: &mut Context<'_>) -> Poll<io::Error> {
         if let Err(error) = self.flush() {
             return Poll::Ready(error);
         }
@@ -176,7 +175,7 @@ impl Console {
 
 /// Whether a stream is a terminal with colours, and the user has not turned them off with
 /// `NO_COLOR`.
-pub(crate) fn wants_colour(stream: &impl IsTerminal) -> bool {
+pub fn wants_colour(stream: &impl IsTerminal) -> bool {
     let is_off = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
     let is_dumb = std::env::var_os("TERM").is_some_and(|name| name == "dumb");
     stream.is_terminal() && !is_off && !is_dumb

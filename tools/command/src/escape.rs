@@ -6,12 +6,12 @@ use std::fmt::Write;
 use thalweg_operations::values::{is_invisible, printable};
 
 /// Makes each line [`printable`], and keeps the line ends.
-pub(crate) fn lines(text: &str) -> String {
+pub fn lines(text: &str) -> String {
     text.split('\n').map(printable).collect::<Vec<_>>().join("\n")
 }
 
 /// Escapes the invisible characters that JSON allows in a string. The document keeps its value.
-pub(crate) fn json(document: &str) -> String {
+pub fn json(document: &str) -> String {
     let mut escaped = String::with_capacity(document.len());
     for char in document.chars() {
         if char > '~' && is_invisible(char) {

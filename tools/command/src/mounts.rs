@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The type of the folder's file system, such as `ext4`; `None` on systems without `/proc`.
-pub(crate) fn file_system(folder: &Path) -> Option<String> {
+pub fn file_system(folder: &Path) -> Option<String> {
     let folder = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
     innermost(&fs::read_to_string("/proc/self/mounts").ok()?, &folder)
 }

@@ -47,8 +47,8 @@ impl OutputReader {
     }
 }
 
-/// Whether the reader is gone now. An [`OutputReader`] reports that only some time later.
-pub(crate) fn is_reader_gone() -> bool {
+/// Whether the reader is gone now. An `OutputReader` reports that only some time later.
+pub fn is_reader_gone() -> bool {
     wait_until_gone(Some(&Timespec { tv_sec: 0, tv_nsec: 0 })).is_ok()
 }
 

@@ -13,33 +13,31 @@ use tokio::runtime::{Builder, Handle};
 use tokio::task::JoinHandle;
 
 #[derive(Debug)]
-pub(crate) struct Runtime(tokio::runtime::Runtime);
+pub struct Runtime(tokio::runtime::Runtime);
 
 /// Starts the runtime of a command that is a client.
-pub(crate) fn runtime() -> Result<Runtime, Failure> {
+pub fn runtime() -> Result<Runtime, Failure> {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
     runtime.map(Runtime).map_err(|error| Failure::failed(format!("cannot start a thread: {error}")))
 }
 
 /// Starts a task on the current runtime.
-pub(crate) fn spawn<T: Send + 'static>(
-    task: impl Future<Output = T> + Send + 'static,
-) -> JoinHandle<T> {
+pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
     tokio::spawn(task.boxed())
 }
 
 impl Runtime {
     /// A runtime that works only on the thread that calls [`Self::block_on`].
-    pub(crate) fn without_threads() -> io::Result<Self> {
+    pub fn without_threads() -> io::Result<Self> {
         Builder::new_current_thread().enable_all().build().map(Self)
     }
 
-    pub(crate) fn handle(&self) -> &Handle {
+    pub fn handle(&self) -> &Handle {
         self.0.handle()
     }
 
     /// Runs a future to its end. Several threads may do so at once.
-    pub(crate) fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
+    pub fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
         let mut output = None;
         {
             let storing = pin!(future.map(|value| output = Some(value)));
@@ -53,12 +51,12 @@ impl Runtime {
     }
 
     /// Ends the runtime without waiting for blocking work.
-    pub(crate) fn shutdown_background(self) {
+    pub fn shutdown_background(self) {
         self.0.shutdown_background();
     }
 
     /// Ends the runtime, and waits for blocking work for at most `wait_max`.
-    pub(crate) fn shutdown_timeout(self, wait_max: Duration) {
+    pub fn shutdown_timeout(self, wait_max: Duration) {
         self.0.shutdown_timeout(wait_max);
     }
 }

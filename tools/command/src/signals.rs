@@ -18,7 +18,7 @@ static ARE_WATCHED: AtomicBool = AtomicBool::new(false);
 /// Handles SIGTERM, SIGINT and SIGHUP. SIGHUP stays ignored if it was ignored at the start
 /// (`nohup`).
 #[derive(Debug)]
-pub(crate) struct EndSignals {
+pub struct EndSignals {
     signals: Vec<(&'static str, Signal)>,
     /// Set by the signal handler itself. Tokio reports a signal only some time later.
     has_arrived: Arc<AtomicBool>,
@@ -27,7 +27,7 @@ pub(crate) struct EndSignals {
 /// Makes signals end this process even if it is the first process of a container, where the kernel
 /// ignores signals without a handler. A command that watches for signals itself takes over from
 /// this.
-pub(crate) fn obey_as_first_process() -> Result<(), Failure> {
+pub fn obey_as_first_process() -> Result<(), Failure> {
     const FIRST: u32 = 1;
     if std::process::id() != FIRST {
         return Ok(());
@@ -61,7 +61,7 @@ pub(crate) fn obey_as_first_process() -> Result<(), Failure> {
 
 impl EndSignals {
     /// Starts to watch for signals. Needs a Tokio runtime.
-    pub(crate) fn watch() -> Result<Self, Failure> {
+    pub fn watch() -> Result<Self, Failure> {
         let mut kinds =
             vec![("SIGTERM", SignalKind::terminate()), ("SIGINT", SignalKind::interrupt())];
         // Installing a handler would make an ignored signal effective again.
@@ -82,12 +82,12 @@ impl EndSignals {
     }
 
     /// Whether any signal has arrived, even if [`next`](Self::next) has yet to report it.
-    pub(crate) fn has_arrived(&self) -> bool {
+    pub fn has_arrived(&self) -> bool {
         self.has_arrived.load(Ordering::SeqCst)
     }
 
     /// Waits for the next signal, and returns its name.
-    pub(crate) async fn next(&mut self) -> &'static str {
+    pub async fn next(&mut self) -> &'static str {
         poll_fn(|context| {
             let mut signals = self.signals.iter_mut();
             let come = signals
@@ -99,7 +99,7 @@ impl EndSignals {
 }
 
 /// Drops `running` on an interrupt, so that it ends its processes and deletes its folders.
-pub(crate) async fn until_interrupted<T>(
+pub async fn until_interrupted<T>(
     running: LocalBoxFuture<'_, Result<T, Failure>>,
 ) -> Result<T, Failure> {
     let mut signals = EndSignals::watch()?;

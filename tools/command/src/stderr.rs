@@ -6,7 +6,7 @@ use crate::{escape, wrap};
 
 /// Writes a line to standard error, wrapped at the terminal's width. Escapes all control characters
 /// but line ends.
-pub(crate) fn note(text: &str) {
+pub fn note(text: &str) {
     let width = wrap::terminal_width(&io::stderr());
     let mut text = escape::lines(text);
     if let Some(width) = width {

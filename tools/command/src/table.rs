@@ -1,6 +1,6 @@
 //! Tables with aligned columns that fit the terminal.
 //!
-//! Owns the text of a table; [`layout`] chooses columns and widths. Output to a pipe has every
+//! Owns the text of a table; `layout` chooses columns and widths. Output to a pipe has every
 //! column at its full width.
 
 mod layout;
@@ -14,7 +14,7 @@ use crate::wrap;
 
 /// A table with a header. Columns are as wide as their widest cell if the terminal is wide enough.
 #[derive(Debug, Default)]
-pub(crate) struct Table {
+pub struct Table {
     heads: Vec<Head>,
     rows: Vec<Vec<Cell>>,
 }
@@ -43,7 +43,7 @@ impl Table {
     /// A table with these columns. Characters before a name set its properties: `#` for numbers;
     /// `~` for remarks, which may be printed below their row; then `?` for a column that may be
     /// omitted on narrow terminals.
-    pub(crate) fn new(heads: &[&'static str]) -> Self {
+    pub fn new(heads: &[&'static str]) -> Self {
         let head = |text: &&'static str| {
             let (kind, rest) = match text.as_bytes().first() {
                 Some(b'#') => (Kind::Number, text.trim_start_matches('#')),
@@ -57,7 +57,7 @@ impl Table {
     }
 
     /// A table with these columns; the second value says whether a column has numbers.
-    pub(crate) fn aligned_as(heads: &[(&'static str, bool)]) -> Self {
+    pub fn aligned_as(heads: &[(&'static str, bool)]) -> Self {
         let head = |&(name, is_number): &(&'static str, bool)| {
             let kind = if is_number { Kind::Number } else { Kind::Text };
             Head { name, kind, is_optional: false }
@@ -67,14 +67,14 @@ impl Table {
 
     /// Adds a row. Control and bidirectional characters are escaped, because any cell may come from
     /// a client.
-    pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
+    pub fn row(&mut self, cells: impl IntoIterator<Item = String>) {
         self.rows.push(
             cells.into_iter().map(|text| Cell { text: printable(&text), short: None }).collect(),
         );
     }
 
     /// Gives the last row a shorter text for this column, for narrow terminals.
-    pub(crate) fn shorten(&mut self, column: &str, short: &str) {
+    pub fn shorten(&mut self, column: &str, short: &str) {
         let at = self.heads.iter().position(|head| head.name == column);
         let cell = at.and_then(|at| self.rows.last_mut()?.get_mut(at));
         debug_assert!(cell.is_some(), "there is no column {column}");

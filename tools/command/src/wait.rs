@@ -7,7 +7,7 @@ use thalweg_operations::values::duration;
 use crate::stderr::note;
 
 /// Like [`duration`], but notes that a small number does not mean seconds.
-pub(crate) fn parse(text: &str) -> Result<Duration, String> {
+pub fn parse(text: &str) -> Result<Duration, String> {
     if text.trim().parse().is_ok_and(|number: u32| (1..100).contains(&number)) {
         note(&format!(
             "note: a time of {text} means {text} milliseconds; for seconds, write {text}s"

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use thalweg_operations::failure::Failure;
 
 /// One JSON object per line; `data/README.md` names the source.
-const LINES: &str = include_str!("../../data/earthquakes.jsonl");
+const LINES: &str = include_str!("../data/earthquakes.jsonl");
 
 /// One earthquake.
 #[derive(Debug)]

@@ -7,6 +7,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 use thalweg_client::{AdminError, Client, DescribedGroup, DescribedOffset, GroupState};
+use thalweg_command::console::Console;
+use thalweg_command::runtime::spawn;
+use thalweg_command::table::Table;
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
@@ -17,9 +20,6 @@ use tokio::time::{interval, timeout};
 
 use super::narrate::{detail, good};
 use super::publish::{Round, TOPIC, Tally, reached};
-use crate::console::Console;
-use crate::runtime::spawn;
-use crate::table::Table;
 
 const GROUP: &str = "demo";
 const MEMBERS: usize = 3;
@@ -46,7 +46,7 @@ pub(super) struct Members {
 
 /// The result as JSON.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(super) struct GroupOutcome {
     members: usize,
     killed: u32,

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use thalweg_command::console::{Console, Paint};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::grouped;
 
 use super::events::Event;
 use super::read::Seen;
-use crate::console::{Console, Paint};
 
 /// Introduces the demo.
 pub(super) fn title(

@@ -7,6 +7,7 @@ use std::time::Duration;
 use thalweg_client::{
     Client, ConsumeError, ConsumedRecord, Consumer, Delivered, Offset, PartitionIndex, StartAt,
 };
+use thalweg_command::runtime::spawn;
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
@@ -16,7 +17,6 @@ use tokio::time::timeout;
 
 use super::events::Event;
 use super::publish::{EventId, TOPIC, micros};
-use crate::runtime::spawn;
 
 /// How long to wait for events that are stored.
 const READ_MAX: Duration = Duration::from_secs(20);

@@ -6,11 +6,11 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 use thalweg_client::{Offset, PartitionIndex};
+use thalweg_command::table::Table;
 use thalweg_operations::values;
 
 use super::events::Event;
 use super::read::Seen;
-use crate::table::Table;
 
 /// The events of one network.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ fn strongest(event: &Event) -> String {
 /// End-to-end latencies.
 #[expect(clippy::struct_field_names, reason = "the unit is last in a name")]
 #[derive(Clone, Copy, Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(super) struct Latencies {
     pub(super) p50_us: u64,
     pub(super) p90_us: u64,

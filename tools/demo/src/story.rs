@@ -14,6 +14,10 @@ use clap::Args;
 use futures_util::future::LocalBoxFuture;
 use tempfile::TempDir;
 use thalweg_client::{Client, Delivered, NewTopic, Producer};
+use thalweg_command::broker::Broker;
+use thalweg_command::console::Console;
+use thalweg_command::runtime::{runtime, spawn};
+use thalweg_command::signals::EndSignals;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{self, grouped};
@@ -28,10 +32,6 @@ use super::read::{self, Live};
 use super::show::{self, Latencies};
 use super::summary::{Summary, conclude};
 use super::{cluster, explore};
-use crate::broker::Broker;
-use crate::console::Console;
-use crate::runtime::{runtime, spawn};
-use crate::signals::EndSignals;
 
 /// Lets the system choose a free port.
 const FREE: &str = "127.0.0.1:0";
@@ -44,7 +44,7 @@ const DEMO_MAX: Duration = Duration::from_secs(90);
 
 /// Options of `thalweg demo`.
 #[derive(Debug, Args)]
-pub(crate) struct DemoArgs {
+pub struct DemoArgs {
     /// With 3, runs a cluster whose leaders are killed, paused and isolated while other brokers
     /// take over
     #[arg(long, value_name = "COUNT", default_value = "1", value_parser = ["1", "3"])]
@@ -58,7 +58,7 @@ pub(crate) struct DemoArgs {
 
 impl DemoArgs {
     /// Runs all steps; fails if an acknowledged event is lost, duplicated, changed or out of order.
-    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+    pub fn run(self, console: &mut Console) -> Result<(), Failure> {
         let folder = TempDir::with_prefix("thalweg-demo-")
             .map_err(|error| Failure::failed(format!("cannot make a temporary folder: {error}")))?;
         let runtime = runtime()?;

@@ -1,17 +1,17 @@
 //! The demo's result, as JSON or as its last lines.
 
 use serde::Serialize;
+use thalweg_command::console::{Console, Paint};
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
 use super::group::GroupOutcome;
 use super::show::Latencies;
-use crate::console::{Console, Paint};
 
 /// The result as JSON.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Summary {
     pub(super) events: usize,
     /// The number of keys.

@@ -17,4 +17,4 @@ mod suggestion;
 mod summary;
 mod timeout;
 
-pub(crate) use options::{AcksName, CompressionName, ProduceArgs};
+pub(crate) use options::ProduceArgs;

@@ -8,12 +8,11 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use clap::{Args, ValueEnum};
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{
-    Acks, Admin, Client, Compression, DescribedTopic, Producer, ProducerBuilder, TransactionState,
-};
+use thalweg_client::{Admin, Client, DescribedTopic, Producer, ProducerBuilder, TransactionState};
+use thalweg_command::producer_options::{AcksName, CompressionName};
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::publish::{
@@ -156,49 +155,6 @@ pub(crate) struct ProduceArgs {
 
     #[command(flatten)]
     connect: Connect,
-}
-
-/// When a record counts as delivered.
-#[derive(Clone, Copy, Debug, ValueEnum)]
-pub(crate) enum AcksName {
-    /// As soon as it is sent; it may get lost unnoticed
-    None,
-    /// When the leader has it in memory; a power failure may lose it
-    Leader,
-    /// When it is as durable as the topic requires: by default, on stable storage
-    All,
-}
-
-/// Codecs, as option values.
-#[derive(Clone, Copy, Debug, ValueEnum)]
-pub(crate) enum CompressionName {
-    None,
-    Gzip,
-    Snappy,
-    Lz4,
-    Zstd,
-}
-
-impl From<AcksName> for Acks {
-    fn from(name: AcksName) -> Self {
-        match name {
-            AcksName::None => Self::None,
-            AcksName::Leader => Self::Leader,
-            AcksName::All => Self::All,
-        }
-    }
-}
-
-impl From<CompressionName> for Compression {
-    fn from(name: CompressionName) -> Self {
-        match name {
-            CompressionName::None => Self::None,
-            CompressionName::Gzip => Self::Gzip,
-            CompressionName::Snappy => Self::Snappy,
-            CompressionName::Lz4 => Self::Lz4,
-            CompressionName::Zstd => Self::Zstd,
-        }
-    }
 }
 
 impl ProduceArgs {

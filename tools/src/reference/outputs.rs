@@ -1,7 +1,7 @@
 //! The type that each command prints as JSON.
 
-use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::Value;
 use thalweg_operations::{
     Warned, access, cluster, find, groups, migration, publish, queues, read, remote, schemas,
@@ -26,9 +26,14 @@ impl Output {
 }
 
 fn output<T: JsonSchema>(commands: &'static [&'static str]) -> Output {
+    described(SchemaGenerator::into_root_schema_for::<T>, commands)
+}
+
+/// Like [`output`], for a type that is private to another package.
+fn described(describe: fn(SchemaGenerator) -> Schema, commands: &'static [&'static str]) -> Output {
     let mut settings = SchemaSettings::draft2020_12().for_serialize();
     settings.inline_subschemas = true;
-    let schema = settings.into_generator().into_root_schema_for::<T>().to_value();
+    let schema = describe(settings.into_generator()).to_value();
     Output { commands, schema, note: None }
 }
 
@@ -158,7 +163,7 @@ pub(super) fn all() -> Vec<(&'static str, Vec<Output>)> {
             output::<Vec<access::ShownQuota<'_>>>(&["quota list", "quota set", "quota remove"]),
         ]),
         ("Connections", vec![
-            output::<Vec<crate::context::command::Shown<'_>>>(&["context list", "context add", "context use", "context remove"]),
+            output::<Vec<crate::context_command::Shown<'_>>>(&["context list", "context add", "context use", "context remove"]),
         ]),
         ("Files", vec![
             output::<crate::log::findings::Findings>(&["log verify"]),
@@ -166,15 +171,15 @@ pub(super) fn all() -> Vec<(&'static str, Vec<Output>)> {
                 .note("A line for each item in the files."),
         ]),
         ("Measurements", vec![
-            output::<crate::bench::report::Report>(&["bench produce", "bench consume", "bench end-to-end", "bench mixed"])
+            described(thalweg_bench::json_schema::workload, &["bench produce", "bench consume", "bench end-to-end", "bench mixed"])
                 .note("A line for each rate."),
-            output::<crate::bench::figure::Report>(&["bench groups", "bench queue", "bench transactions"]),
-            output::<crate::bench::machine::command::Report>(&["bench machine"]),
-            output::<crate::bench::curve::command::Comparison<'_>>(&["bench plot"])
+            described(thalweg_bench::json_schema::figures, &["bench groups", "bench queue", "bench transactions"]),
+            described(thalweg_bench::json_schema::machine, &["bench machine"]),
+            described(thalweg_bench::json_schema::comparison, &["bench plot"])
                 .note("A line for each series."),
-            output::<crate::demo::summary::Summary>(&["demo"]),
-            output::<crate::demo::cluster::story::Summary>(&["demo --brokers 3"]),
-            output::<crate::demo::explore::story::Running<'_>>(&["demo --console"]),
+            described(thalweg_demo::json_schema::one_broker, &["demo"]),
+            described(thalweg_demo::json_schema::cluster, &["demo --brokers 3"]),
+            described(thalweg_demo::json_schema::explore, &["demo --console"]),
         ]),
     ]
 }

@@ -191,7 +191,7 @@ fn transactions_copy_each_record_once_despite_kills() {
 
 #[test]
 fn replay_reads_requested_time_and_changes_no_group() {
-    const EVENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/earthquakes.jsonl");
+    const EVENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/demo/data/earthquakes.jsonl");
     const DAY: std::ops::Range<i64> = 1_517_702_400_000..1_517_788_800_000;
     let (_folder, broker) = broker("3");
     let fields = ["--key-field", "properties.net", "--timestamp-field", "properties.time"];

@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
+use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
 use super::plot::{CURVES_MAX, Plot, check_target};
 use super::series::{Curve, table};
-use crate::bench::number::{float, nanos, rounded};
-use crate::console::Console;
+use crate::number::{float, nanos, rounded};
 
 #[derive(Debug, Args)]
-pub(crate) struct PlotArgs {
+pub struct PlotArgs {
     /// The series, each a file with the output of a workload with --rate and --output json
     #[arg(required = true, value_name = "[NAME=]FILE", value_parser = named_file)]
     series: Vec<(String, PathBuf)>,
@@ -35,7 +35,7 @@ pub(crate) struct PlotArgs {
 
 /// A line of the JSON output.
 #[derive(Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Comparison<'a> {
     #[serde(flatten)]
     curve: &'a Curve,
@@ -56,7 +56,7 @@ fn named_file(text: &str) -> Result<(String, PathBuf), String> {
 }
 
 impl PlotArgs {
-    pub(in crate::bench) fn run(&self, console: &mut Console) -> Result<(), Failure> {
+    pub(crate) fn run(&self, console: &mut Console) -> Result<(), Failure> {
         self.check()?;
         let loaded = self.series.iter().map(|(name, path)| Curve::load(name, path));
         let curves = loaded.collect::<Result<Vec<_>, _>>()?;

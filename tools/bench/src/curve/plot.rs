@@ -11,8 +11,8 @@ use thalweg_operations::values::grouped;
 
 use super::axis::Axis;
 use super::series::{Curve, Latency, Point, time_label};
-use crate::bench::number::{float, length};
-use crate::bench::show::whole;
+use crate::number::{float, length};
+use crate::show::whole;
 
 /// The number of colours in the style sheet.
 pub(super) const CURVES_MAX: usize = 6;
@@ -32,16 +32,16 @@ const LEGEND_ROW: f64 = 24.0;
 const HEADING_CHARS_MAX: usize = 76;
 const NAME_CHARS_MAX: usize = 48;
 
-pub(in crate::bench) struct Plot<'a> {
-    pub(in crate::bench) title: Option<&'a str>,
-    pub(in crate::bench) curves: &'a [Curve],
+pub(crate) struct Plot<'a> {
+    pub(crate) title: Option<&'a str>,
+    pub(crate) curves: &'a [Curve],
     /// The limit for the p99.
-    pub(in crate::bench) limit_us: Option<f64>,
+    pub(crate) limit_us: Option<f64>,
 }
 
 /// Finds a wrong path before minutes of measuring, and keeps a plot from replacing a file of
 /// results.
-pub(in crate::bench) fn check_target(path: &Path) -> Result<(), Failure> {
+pub(crate) fn check_target(path: &Path) -> Result<(), Failure> {
     let shown = path.display();
     if !path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("svg")) {
         return Err(Failure::usage(format!(
@@ -57,7 +57,7 @@ pub(in crate::bench) fn check_target(path: &Path) -> Result<(), Failure> {
 }
 
 impl Plot<'_> {
-    pub(in crate::bench) fn save(&self, path: &Path) -> Result<(), Failure> {
+    pub(crate) fn save(&self, path: &Path) -> Result<(), Failure> {
         let shown = path.display();
         let drawing = self.drawing().ok_or_else(|| {
             Failure::failed(format!("cannot draw {shown}: no run has measured a latency"))

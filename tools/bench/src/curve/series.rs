@@ -5,13 +5,13 @@ use std::io::BufReader;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::grouped;
 
-use crate::bench::number::{float, rounded};
-use crate::bench::report::Report;
-use crate::bench::show::whole;
-use crate::table::Table;
+use crate::number::{float, rounded};
+use crate::report::Report;
+use crate::show::whole;
 
 /// A run that achieves less than this share of its rate has a growing backlog.
 const SUSTAINED_SHARE: f64 = 0.95;
@@ -20,8 +20,8 @@ const SUSTAINED_SHARE: f64 = 0.95;
 const LATENCY_US_MAX: f64 = 86_400e6;
 
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub(in crate::bench) struct Curve {
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
+pub(crate) struct Curve {
     pub(super) name: String,
     #[serde(skip)]
     pub(super) latency_of: Option<String>,
@@ -30,7 +30,7 @@ pub(in crate::bench) struct Curve {
 }
 
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(super) struct Point {
     /// Offered records a second.
     pub(super) rate: u64,
@@ -42,7 +42,7 @@ pub(super) struct Point {
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 #[serde(expecting = "an object with p50 and p99")]
 pub(super) struct Latency {
     pub(super) p50: f64,
@@ -96,7 +96,7 @@ impl SavedReport {
 
 impl Curve {
     /// The rates of the reports must rise.
-    pub(in crate::bench) fn of(name: &str, reports: &[Report]) -> Self {
+    pub(crate) fn of(name: &str, reports: &[Report]) -> Self {
         let point = |report: &Report| {
             let latency =
                 report.latency_us.map(|measured| Latency { p50: measured.p50, p99: measured.p99 });
@@ -177,7 +177,7 @@ pub(super) fn time_label(micros: f64) -> String {
 }
 
 /// A row for each run.
-pub(in crate::bench) fn table(curves: &[Curve]) -> Table {
+pub(crate) fn table(curves: &[Curve]) -> Table {
     let mut table = Table::new(&[
         "series",
         "#offered/s",

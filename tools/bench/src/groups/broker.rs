@@ -4,12 +4,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use thalweg_client::{Client, NewTopic};
+use thalweg_command::broker::Broker;
 use thalweg_launcher::process::ANY_PORT;
 use thalweg_operations::failure::Failure;
 
 use super::super::counters::Counters;
 use super::super::http_port::HttpPort;
-use crate::broker::Broker;
 
 /// Settings that allow many members to connect from one address at the same time.
 const SETTINGS: [&str; 4] = [

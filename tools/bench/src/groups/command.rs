@@ -1,5 +1,6 @@
 //! Runs the measurements of `thalweg bench groups`, and prints its report.
 
+use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 
 use super::super::figure::{Report, run_and_print};
@@ -9,7 +10,6 @@ use super::super::plan::Durability;
 use super::super::progress::Progress;
 use super::options::{GroupsArgs, Question};
 use super::{commits, heartbeats, joining, loading, stall};
-use crate::console::Console;
 
 impl GroupsArgs {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {

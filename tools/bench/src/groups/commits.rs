@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use thalweg_client::{CommitOffset, Consumer, Offset};
+use thalweg_command::runtime::spawn;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 
@@ -16,7 +17,6 @@ use super::super::number::{float, share};
 use super::broker::GroupBroker;
 use super::member;
 use super::options::GroupsArgs;
-use crate::runtime::spawn;
 
 const TOPIC: &str = "committed";
 const PARTITIONS: i32 = 8;

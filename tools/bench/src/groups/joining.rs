@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::future::try_join_all;
 use thalweg_client::{GroupEvent, GroupState};
+use thalweg_command::runtime::spawn;
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
@@ -14,7 +15,6 @@ use super::super::figure::Figure;
 use super::broker::{GroupBroker, wait_until};
 use super::member;
 use super::options::GroupsArgs;
-use crate::runtime::spawn;
 
 /// The sizes of the measured groups, each with its target in seconds.
 const SIZES: [(u16, f64); 3] = [(10, 1.0), (100, 1.0), (1_000, 5.0)];

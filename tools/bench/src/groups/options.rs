@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 
 #[derive(Debug, Args)]
-pub(crate) struct GroupsArgs {
+pub struct GroupsArgs {
     /// The measurements to run
     #[arg(long, value_enum, value_delimiter = ',', value_name = "QUESTION,…",
         default_values_t = [Question::Commits, Question::Heartbeats, Question::Join, Question::Stall, Question::Load])]
@@ -30,7 +30,7 @@ pub(crate) struct GroupsArgs {
     pub(super) offsets: u32,
 
     /// How long to measure commits, heartbeats (2 s at least) and stalls
-    #[arg(short, long, value_name = "TIME", default_value = "10s", value_parser = crate::wait::parse)]
+    #[arg(short, long, value_name = "TIME", default_value = "10s", value_parser = thalweg_command::wait::parse)]
     pub(super) duration: Duration,
 
     /// Where to create the temporary folders (default: on the disk of the current folder)

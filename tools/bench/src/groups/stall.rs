@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use thalweg_client::{Event, GroupEvent, PartitionIndex, Producer, Record};
+use thalweg_command::runtime::spawn;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use tokio::sync::watch;
@@ -23,7 +24,6 @@ use super::super::number::{float, wide};
 use super::broker::GroupBroker;
 use super::member;
 use super::options::GroupsArgs;
-use crate::runtime::spawn;
 
 const TOPIC: &str = "steady";
 const GROUP: &str = "readers";

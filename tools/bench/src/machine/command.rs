@@ -9,6 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::Compression;
+use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 
 use super::super::figure::{Figure, show_figures};
@@ -22,7 +23,6 @@ use super::describe::Machine;
 use super::echo::Echo;
 use super::pauses::Pauses;
 use super::transfer::{self, Transfer};
-use crate::console::Console;
 
 const KIB: usize = 1024;
 const MIB: usize = 1024 * 1024;
@@ -35,18 +35,18 @@ const LOOP_BYTES: u64 = 2 << 30;
 const PAUSES_TIMES: u32 = 2;
 
 #[derive(Debug, Args)]
-pub(crate) struct MachineArgs {
+pub struct MachineArgs {
     /// Where to create the files (default: on the disk of the current folder)
     #[arg(long, value_name = "FOLDER")]
     data_dir: Option<PathBuf>,
 
     /// Maximum duration of each measurement
-    #[arg(short, long, value_name = "TIME", default_value = "1s", value_parser = crate::wait::parse)]
+    #[arg(short, long, value_name = "TIME", default_value = "1s", value_parser = thalweg_command::wait::parse)]
     duration: Duration,
 }
 
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Report {
     machine: Machine,
     figures: Vec<MachineFigure>,
@@ -54,7 +54,7 @@ pub(crate) struct Report {
 }
 
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 struct MachineFigure {
     #[serde(flatten)]
     figure: Figure,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use serde::Serialize;
-use thalweg_broker::base::own_cpu;
+use thalweg_base::own_cpu;
 use thalweg_client::Acks;
 use thalweg_operations::clock::Started;
 
@@ -46,7 +46,7 @@ const PAUSES_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The result of a control.
 #[derive(Clone, Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Control {
     pub(crate) what: &'static str,
     seconds: f64,

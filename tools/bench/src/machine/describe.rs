@@ -4,12 +4,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use thalweg_command::mounts;
 
 use super::super::plan::Durability;
-use crate::mounts;
 
 #[derive(Clone, Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Machine {
     pub(crate) kernel: String,
     pub(crate) cpu: String,

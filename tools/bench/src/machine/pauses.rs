@@ -28,7 +28,7 @@ const ARRIVAL_INTERVAL: Duration = Duration::from_micros(10);
 
 /// The wait of requests that arrive at any time on any core.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Pauses {
     #[serde(flatten)]
     pub(crate) all: Waits,
@@ -41,7 +41,7 @@ pub(crate) struct Pauses {
 
 /// Waits in microseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Waits {
     p50: f64,
     pub(crate) p99: f64,

@@ -1,5 +1,6 @@
 //! Runs the measurements of `thalweg bench queue`, and prints its report.
 
+use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 
 use super::super::figure::{Figure, Report, run_and_print};
@@ -11,7 +12,6 @@ use super::super::target::Target;
 use super::options::{Measurement, QueueArgs};
 use super::site::{NUMBER_BYTES, Site};
 use super::{backlog, single, workers};
-use crate::console::Console;
 
 const RECORD_BYTES_MAX: usize = 512 * 1024;
 

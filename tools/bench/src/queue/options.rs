@@ -9,7 +9,7 @@ use super::super::target::TargetArgs;
 
 /// Options of `thalweg bench queue`.
 #[derive(Debug, Args)]
-pub(crate) struct QueueArgs {
+pub struct QueueArgs {
     #[command(flatten)]
     pub(super) target: TargetArgs,
 
@@ -59,11 +59,11 @@ pub(crate) struct QueueArgs {
     pub(super) small_record_size: usize,
 
     /// The time for each of the four parts of latency, and the longest time for workers
-    #[arg(short, long, value_name = "TIME", default_value = "3s", value_parser = crate::wait::parse)]
+    #[arg(short, long, value_name = "TIME", default_value = "3s", value_parser = thalweg_command::wait::parse)]
     pub(super) duration: Duration,
 
     /// The time for zipf, whose most frequent key would take hours
-    #[arg(long, value_name = "TIME", default_value = "1min", value_parser = crate::wait::parse)]
+    #[arg(long, value_name = "TIME", default_value = "1min", value_parser = thalweg_command::wait::parse)]
     pub(super) zipf_duration: Duration,
 }
 

@@ -15,15 +15,15 @@ use super::owners::{Owner, Owners};
 
 /// The changes that may be made to the user's contexts.
 #[derive(Clone, Copy)]
-pub(crate) struct Adoption {
+pub struct Adoption {
     /// Whether a different context of the same name is replaced.
-    pub(crate) replaces: bool,
+    pub replaces: bool,
     /// Whether the context becomes the default. A default that the user has chosen always stays.
-    pub(crate) may_be_default: bool,
+    pub may_be_default: bool,
 }
 
 /// Returns the name, and how commands use the context.
-pub(crate) fn adopt(name: &str, context: &Context, adoption: Adoption) -> Result<String, Failure> {
+pub fn adopt(name: &str, context: &Context, adoption: Adoption) -> Result<String, Failure> {
     let mut contexts = Contexts::load()?;
     let former = contexts.insert(name, context.clone())?.filter(|former| former != context);
     if !adoption.replaces && former.is_some() {
@@ -39,19 +39,19 @@ pub(crate) fn adopt(name: &str, context: &Context, adoption: Adoption) -> Result
 }
 
 /// The context of a running broker.
-pub(crate) struct ClusterContext {
+pub struct ClusterContext {
     /// The name, how commands use the context, and its relation to other clusters.
-    pub(crate) text: String,
+    pub text: String,
     /// Whether the text is about another cluster, too.
-    pub(crate) concerns_other_cluster: bool,
+    pub concerns_other_cluster: bool,
     /// Whether the usual name stays with another cluster that has the same files for TLS and
     /// logins.
-    pub(crate) shares_files: bool,
+    pub shares_files: bool,
 }
 
 /// Stores the context under `usual_name`, unless that belongs to another cluster at another
 /// address, which still has its data. This cluster then gets a name of its own.
-pub(crate) fn adopt_for_cluster(
+pub fn adopt_for_cluster(
     usual_name: &str,
     context: &Context,
     cluster: &str,

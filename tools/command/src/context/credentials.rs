@@ -24,52 +24,52 @@ const PASSWORD_VARIABLE: &str = "THALWEG_PASSWORD";
 
 /// The options for TLS and the login.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args, Serialize, Deserialize)]
-pub(crate) struct Credentials {
+pub struct Credentials {
     /// Use TLS, and trust the system's CAs
     #[arg(long, help_heading = HEADING)]
     #[serde(default, skip_serializing_if = "Not::not")]
-    pub(crate) tls: bool,
+    pub tls: bool,
 
     /// Use TLS, and trust the CAs in this file
     #[arg(long, value_name = "FILE", help_heading = HEADING)]
-    pub(crate) ca_file: Option<PathBuf>,
+    pub ca_file: Option<PathBuf>,
 
     /// Use TLS with this client certificate; the file may hold its key, too
     #[arg(long, value_name = "FILE", help_heading = HEADING)]
-    pub(crate) cert_file: Option<PathBuf>,
+    pub cert_file: Option<PathBuf>,
 
     /// The private key of the client certificate
     #[arg(long, value_name = "FILE", requires = "cert_file", help_heading = HEADING)]
-    pub(crate) key_file: Option<PathBuf>,
+    pub key_file: Option<PathBuf>,
 
     /// A file with the password of an encrypted key or key store
     #[arg(long, value_name = "FILE", help_heading = HEADING)]
-    pub(crate) key_password_file: Option<PathBuf>,
+    pub key_password_file: Option<PathBuf>,
 
     /// Log in as this user
     #[arg(long, value_name = "NAME", help_heading = HEADING)]
-    pub(crate) user: Option<String>,
+    pub user: Option<String>,
 
     /// A file with the user's password (default: `THALWEG_PASSWORD`, or else a prompt)
     #[arg(long, value_name = "FILE", help_heading = HEADING)]
-    pub(crate) password_file: Option<PathBuf>,
+    pub password_file: Option<PathBuf>,
 
     /// The mechanism for the password (default: scram-sha-512)
     #[arg(long, value_name = "NAME", ignore_case = true, help_heading = HEADING)]
-    pub(crate) mechanism: Option<Mechanism>,
+    pub mechanism: Option<Mechanism>,
 
     /// Log in with the bearer token in this file, which is read again before the token expires
     #[arg(long, value_name = "FILE", conflicts_with_all = ["user", "password_file", "mechanism"], help_heading = HEADING)]
-    pub(crate) token_file: Option<PathBuf>,
+    pub token_file: Option<PathBuf>,
 
     /// Send tokens and passwords to other machines even without TLS
     #[arg(long, help_heading = HEADING)]
     #[serde(default, skip_serializing_if = "Not::not")]
-    pub(crate) allow_cleartext: bool,
+    pub allow_cleartext: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
-pub(crate) enum Mechanism {
+pub enum Mechanism {
     #[value(name = "scram-sha-512")]
     #[serde(rename = "scram-sha-512")]
     ScramSha512,
@@ -82,20 +82,20 @@ pub(crate) enum Mechanism {
 
 /// Whether a missing password may be asked for on the terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Prompt {
+pub enum Prompt {
     IfTerminal,
     Never,
 }
 
 /// The secret with which a user logs in. It has no `Debug`, so that no message can show it.
 #[derive(Clone)]
-pub(crate) enum Login {
+pub enum Login {
     Password { user: String, password: String },
     Token(TokenFile),
 }
 
 #[derive(Clone)]
-pub(crate) enum TokenFile {
+pub enum TokenFile {
     /// Is read again for each login.
     File(PathBuf),
     /// The token from a pipe, as from `<(command)`, which can be read only once.
@@ -103,7 +103,7 @@ pub(crate) enum TokenFile {
 }
 
 impl Credentials {
-    pub(crate) const fn uses_tls(&self) -> bool {
+    pub const fn uses_tls(&self) -> bool {
         self.tls || self.ca_file.is_some() || self.cert_file.is_some()
     }
 
@@ -130,7 +130,7 @@ impl Credentials {
     }
 
     /// The words that stand for these options on a command line.
-    pub(crate) fn words(&self) -> Vec<String> {
+    pub fn words(&self) -> Vec<String> {
         let flags = [("--tls", self.tls), ("--allow-cleartext", self.allow_cleartext)];
         let flags = flags.into_iter().filter(|(_, is_set)| *is_set);
         let mechanism = self.mechanism.and_then(|it| it.to_possible_value());
@@ -169,16 +169,12 @@ impl Credentials {
     }
 
     /// Adds TLS and the login to a client. Reads the password or token.
-    pub(crate) fn apply(
-        &self,
-        builder: ClientBuilder,
-        prompt: Prompt,
-    ) -> Result<ClientBuilder, Failure> {
+    pub fn apply(&self, builder: ClientBuilder, prompt: Prompt) -> Result<ClientBuilder, Failure> {
         Ok(self.apply_with(builder, self.login(prompt)?))
     }
 
     /// Reads the password or token. A prompt or a pipe gives it only once.
-    pub(crate) fn login(&self, prompt: Prompt) -> Result<Option<Login>, Failure> {
+    pub fn login(&self, prompt: Prompt) -> Result<Option<Login>, Failure> {
         match (&self.user, &self.token_file) {
             (Some(_), Some(_)) => {
                 Err(Failure::usage("a context has a user or a token file, not both"))
@@ -196,7 +192,7 @@ impl Credentials {
     }
 
     /// Like [`apply`](Self::apply), with the result of [`login`](Self::login).
-    pub(crate) fn apply_with(&self, builder: ClientBuilder, login: Option<Login>) -> ClientBuilder {
+    pub fn apply_with(&self, builder: ClientBuilder, login: Option<Login>) -> ClientBuilder {
         let builder = self.with_tls(builder).allow_cleartext(self.allow_cleartext);
         match login {
             Some(Login::Password { user, password }) => {
@@ -212,7 +208,7 @@ impl Credentials {
     }
 
     /// Checks the options and their files. A password that has no file is not needed yet.
-    pub(super) fn check(&self, builder: ClientBuilder) -> Result<(), Failure> {
+    pub fn check(&self, builder: ClientBuilder) -> Result<(), Failure> {
         let builder = if self.user.is_some() && self.password_file.is_none() {
             self.with_tls(builder)
         } else {
@@ -268,7 +264,7 @@ impl TokenFile {
         Ok(if path.is_file() { Self::File(path.to_owned()) } else { Self::Pipe(first) })
     }
 
-    pub(crate) async fn current(self) -> Result<String, String> {
+    pub async fn current(self) -> Result<String, String> {
         match self {
             Self::Pipe(token) => Ok(token),
             Self::File(path) => {
@@ -281,7 +277,7 @@ impl TokenFile {
 
 /// Reads a password, and warns of white space around it: that is valid, but mostly a mistake that
 /// nobody sees.
-pub(crate) fn read_password(path: &Path) -> Result<String, Failure> {
+pub fn read_password(path: &Path) -> Result<String, Failure> {
     let password = read_secret(path)?;
     if password.trim() != password {
         note(&format!(

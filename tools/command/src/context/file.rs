@@ -32,46 +32,42 @@ const FILE: &str = "contexts.toml";
 /// All contexts, by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Contexts {
+pub struct Contexts {
     /// The default context.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) current: Option<String>,
+    pub current: Option<String>,
     #[serde(default)]
-    pub(super) contexts: BTreeMap<String, Context>,
+    pub contexts: BTreeMap<String, Context>,
 }
 
 /// A stored connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Context {
-    pub(crate) broker: String,
+pub struct Context {
+    pub broker: String,
     #[serde(flatten)]
-    pub(crate) credentials: Credentials,
+    pub credentials: Credentials,
 }
 
 impl Contexts {
     /// Reads the user's file; without a file there are no contexts.
-    pub(super) fn load() -> Result<Self, Failure> {
+    pub fn load() -> Result<Self, Failure> {
         load(FILE)
     }
 
-    pub(super) fn save(&self) -> Result<(), Failure> {
+    pub fn save(&self) -> Result<(), Failure> {
         save(FILE, self)
     }
 
     /// Adds or replaces a context. Returns the former one.
-    pub(super) fn insert(
-        &mut self,
-        name: &str,
-        mut context: Context,
-    ) -> Result<Option<Context>, Failure> {
+    pub fn insert(&mut self, name: &str, mut context: Context) -> Result<Option<Context>, Failure> {
         let absolute = context.credentials.make_absolute();
         absolute
             .map_err(|error| Failure::failed(format!("cannot store context {name}: {error}")))?;
         Ok(self.contexts.insert(name.to_owned(), context))
     }
 
-    pub(super) fn get(&self, name: &str) -> Result<&Context, Failure> {
+    pub fn get(&self, name: &str) -> Result<&Context, Failure> {
         self.contexts.get(name).ok_or_else(|| {
             let names: Vec<&str> = self.contexts.keys().map(String::as_str).collect();
             let known = match names.as_slice() {
@@ -116,7 +112,7 @@ fn path(name: &str) -> Option<PathBuf> {
 }
 
 /// The names of all contexts for completion; none if the file cannot be read.
-pub(crate) fn names() -> Vec<String> {
+pub fn names() -> Vec<String> {
     Contexts::load().map(|file| file.contexts.into_keys().collect()).unwrap_or_default()
 }
 
@@ -125,7 +121,7 @@ pub(crate) fn names() -> Vec<String> {
 ///
 /// A context's credentials go only to its own address: another address gets nothing but
 /// `credentials`.
-pub(crate) fn in_use(
+pub fn in_use(
     broker: Option<&str>,
     context: Option<&str>,
     credentials: Credentials,

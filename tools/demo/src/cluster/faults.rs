@@ -14,11 +14,11 @@ use tokio::time::{interval, sleep, timeout};
 use super::flow::Flow;
 use super::nodes::{BROKERS, Nodes, id};
 use super::view::View;
-use crate::demo::publish::TOPIC;
+use crate::publish::TOPIC;
 
 /// A fault that is injected into a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Fault {
     Killed,
@@ -41,7 +41,7 @@ impl Fault {
 
 /// The effect of a fault.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(super) struct Outcome {
     pub(super) fault: Fault,
     pub(super) broker: usize,
@@ -142,7 +142,7 @@ impl Faults<'_> {
 }
 
 /// Waits until all brokers vote, so that any one of them may fail. Returns false on a timeout.
-pub(in crate::demo) async fn all_vote(admin: &Admin) -> bool {
+pub(crate) async fn all_vote(admin: &Admin) -> bool {
     let mut ticks = interval(Duration::from_millis(50));
     let joining = async {
         loop {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use thalweg_client::{Delivered, PartitionIndex, Producer};
+use thalweg_command::runtime::spawn;
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
@@ -13,9 +14,8 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-use crate::demo::events::Event;
-use crate::demo::publish::{EventId, send};
-use crate::runtime::spawn;
+use crate::events::Event;
+use crate::publish::{EventId, send};
 
 /// The interval between two events: a thousand per second.
 const PACE: Duration = Duration::from_millis(1);

@@ -10,14 +10,14 @@ use tokio::time::{interval, timeout};
 use super::flow::Flow;
 use super::nodes::{BROKERS, Nodes, id};
 use super::view::View;
-use crate::demo::publish::TOPIC;
+use crate::publish::TOPIC;
 
 /// Time limit for all moves; a healthy cluster needs much less.
 const WAIT_MAX: Duration = Duration::from_mins(1);
 
 /// The part of the topic that one broker has.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(super) struct Share {
     pub(super) broker: i32,
     pub(super) replicas: usize,

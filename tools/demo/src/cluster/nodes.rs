@@ -4,11 +4,10 @@ use std::path::{Path, PathBuf};
 
 use rustix::process::Signal;
 use thalweg_client::BrokerId;
+use thalweg_command::broker::Broker;
 use thalweg_launcher::process::ANY_PORT;
 use thalweg_launcher::proxy::{Backend, Network};
 use thalweg_operations::failure::Failure;
-
-use crate::broker::Broker;
 
 /// The minimum number with which the cluster can lose a broker and still keep two copies of every
 /// record.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use thalweg_client::{Client, NewTopic};
+use thalweg_command::console::{Console, Paint};
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{self, grouped};
@@ -17,18 +18,17 @@ use super::flow::Flow;
 use super::growth::{Share, grow};
 use super::nodes::{BROKERS, Nodes};
 use super::view::View;
-use crate::console::{Console, Paint};
-use crate::demo::check::{complaints, lost_and_doubled};
-use crate::demo::events::{self, Event};
-use crate::demo::narrate::{detail, good, step};
-use crate::demo::publish::TOPIC;
-use crate::demo::read::{self, Live};
+use crate::check::{complaints, lost_and_doubled};
+use crate::events::{self, Event};
+use crate::narrate::{detail, good, step};
+use crate::publish::TOPIC;
+use crate::read::{self, Live};
 
 const PARTITIONS: i32 = 6;
 
 /// The result as JSON.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Summary {
     brokers: usize,
     acknowledged: usize,
@@ -46,7 +46,7 @@ pub(crate) struct Summary {
 }
 
 /// Runs the demo. Fails if an acknowledged event is lost, duplicated, changed or out of order.
-pub(in crate::demo) async fn tell(folder: &Path, console: &mut Console) -> Result<(), Failure> {
+pub(crate) async fn tell(folder: &Path, console: &mut Console) -> Result<(), Failure> {
     let started = Started::now();
     let events = events::all()?;
     title(console, events.len())?;

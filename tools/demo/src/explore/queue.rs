@@ -2,12 +2,12 @@
 //! region, and become dead letters.
 
 use thalweg_client::{Client, Job};
+use thalweg_command::runtime::spawn;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::queues::{self, QueueOptions, QueueRequest};
 use tokio::time::sleep;
 
 use super::services::{REGION_HEADER, RETRY_DELAY, STRONG_TOPIC};
-use crate::runtime::spawn;
 
 const QUEUE: &str = "notifications";
 

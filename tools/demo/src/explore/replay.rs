@@ -7,8 +7,8 @@ use thalweg_client::{Producer, Receipt, Record};
 use thalweg_operations::failure::Failure;
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::demo::events::Event;
-use crate::demo::publish::TOPIC;
+use crate::events::Event;
+use crate::publish::TOPIC;
 
 /// The events of one tick share a sync, which keeps an idle demo cheap.
 const TICK: Duration = Duration::from_millis(250);

@@ -6,13 +6,13 @@ use std::time::Duration;
 use thalweg_client::{
     Admin, Client, ConsumedRecord, Consumer, NewTopic, Producer, Record, StartAt,
 };
+use thalweg_command::runtime::spawn;
 use thalweg_operations::failure::Failure;
 use tokio::time::sleep;
 
 use super::schema::SummarySchema;
-use crate::demo::events::Feature;
-use crate::demo::publish::TOPIC;
-use crate::runtime::spawn;
+use crate::events::Feature;
+use crate::publish::TOPIC;
 
 /// The earthquakes of at least [`STRONG_MAGNITUDE`], in Avro.
 pub(super) const STRONG_TOPIC: &str = "strong-earthquakes";

@@ -5,6 +5,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 use thalweg_client::Client;
+use thalweg_command::broker::Broker;
+use thalweg_command::console::{Console, Paint};
+use thalweg_command::runtime::spawn;
+use thalweg_command::signals::EndSignals;
 use thalweg_launcher::process::ANY_PORT;
 use thalweg_operations::failure::Failure;
 use tokio::time::timeout;
@@ -12,14 +16,10 @@ use tokio::time::timeout;
 use super::history::{self, HISTORY_TOPIC};
 use super::schema::SummarySchema;
 use super::{queue, replay, services};
-use crate::broker::Broker;
-use crate::console::{Console, Paint};
-use crate::demo::cluster::all_vote;
-use crate::demo::events;
-use crate::demo::narrate::detail;
-use crate::demo::publish::TOPIC;
-use crate::runtime::spawn;
-use crate::signals::EndSignals;
+use crate::cluster::all_vote;
+use crate::events;
+use crate::narrate::detail;
+use crate::publish::TOPIC;
 
 /// The demo may run on a disk that is nearly full, and has only a few groups.
 const SETTINGS: [&str; 2] = ["storage.free_bytes_min=1MiB", "groups.offsets_partitions=3"];
@@ -29,14 +29,14 @@ const START_MAX: Duration = Duration::from_secs(90);
 
 /// The running demo as JSON.
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct Running<'a> {
     console: String,
     brokers: Vec<RunningBroker<'a>>,
 }
 
 #[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 struct RunningBroker<'a> {
     broker: usize,
     address: &'a str,
@@ -45,7 +45,7 @@ struct RunningBroker<'a> {
 }
 
 /// Runs the demo until a signal ends it.
-pub(in crate::demo) async fn tell(folder: &Path, console: &mut Console) -> Result<(), Failure> {
+pub(crate) async fn tell(folder: &Path, console: &mut Console) -> Result<(), Failure> {
     let mut signals = EndSignals::watch()?;
     let late = |_| Failure::failed(format!("the demo did not start in {} s", START_MAX.as_secs()));
     let brokers = tokio::select! {

@@ -41,4 +41,4 @@ pub fn broker() -> (TempDir, Broker) {
 }
 
 /// The earthquakes that are part of the project.
-pub const EARTHQUAKES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/earthquakes.jsonl");
+pub const EARTHQUAKES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/demo/data/earthquakes.jsonl");

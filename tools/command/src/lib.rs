@@ -1,0 +1,22 @@
+//! The parts that all commands of `thalweg` share: output, signals, the runtime, and connections.
+//!
+//! This package is internal to Thalweg: any release may change its API.
+//!
+//! Owns standard output and standard error. Defines no command: the commands are in the packages
+//! `thalweg`, `thalweg-bench` and `thalweg-demo`. Never depends on the broker's package.
+
+pub mod broker;
+pub mod console;
+pub mod context;
+pub mod escape;
+pub mod mounts;
+pub mod producer_options;
+pub mod reader;
+pub mod runtime;
+pub mod shown_options;
+pub mod signals;
+pub mod stderr;
+mod system;
+pub mod table;
+pub mod wait;
+mod wrap;

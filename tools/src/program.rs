@@ -1,0 +1,24 @@
+//! The course of the process: its arguments, its command and its exit code.
+
+use std::process::ExitCode;
+
+use crate::cli::{self, Cli};
+use crate::console::Console;
+use crate::{exit, signals, similar_topic};
+
+/// Runs the command that the arguments of the process name.
+#[must_use]
+pub fn run() -> ExitCode {
+    cli::answer_shell();
+    let cli = match Cli::from_arguments() {
+        Ok(cli) => cli,
+        Err(failure) => return exit::report(&failure),
+    };
+    let mut console = Console::new(cli.output);
+    let result = signals::obey_as_first_process().and_then(|()| cli.run(&mut console));
+    let flushed = console.flush().map_err(Into::into);
+    match result.and(flushed) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => exit::report(&similar_topic::suggest(failure)),
+    }
+}
