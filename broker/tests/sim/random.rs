@@ -198,15 +198,6 @@ fn few_histories_with_mirrors() {
     run(2..4, setup.with_queue().with_tiering()).assert_occurred(&[RemoteReadOfQueue]);
 }
 
-/// With seed 1267, the source's log start lies inside an empty batch of a transaction. With seed
-/// 2416, the high watermark of a new leader equals the log start, so the source seems to be empty.
-#[test]
-fn mirror_follows_a_log_start_inside_a_batch() {
-    for seed in [1267, 2416] {
-        run(seed..seed + 1, Setup::default().with_mirror());
-    }
-}
-
 #[test]
 fn few_histories_with_validation() {
     run(0..3, Setup::validating())

@@ -106,6 +106,9 @@ pub enum Occurrence {
     /// An unclean election has lost records of a mirror's source.
     UncleanSource,
     RecreatedSource,
+    /// A new leader of the source has reported its log start as its high watermark, although it has
+    /// records.
+    SeeminglyEmptySource,
     /// A copier has stopped, because the source contradicts the mirror.
     Divergence,
     /// The source has also removed the overlap, so that no copier could notice that.

@@ -110,6 +110,12 @@ impl Copier {
             } else {
                 SourceAnswer::Failed
             };
+            if let SourceAnswer::Fetched { log_start, high_watermark, .. } = answer
+                && high_watermark == log_start
+                && log_start < self.source_end(index)
+            {
+                link.note(Occurrence::SeeminglyEmptySource);
+            }
             link.pause(0).await;
             self.plan(index, |planner| planner.source_answered(link.wall(), id, answer));
         }

@@ -675,6 +675,42 @@ fn source_starts_inside_a_batch() {
     });
 }
 
+/// The copy of that batch has no producer, so the mirror would refuse it as a part of a
+/// transaction.
+#[test]
+fn source_starts_inside_an_empty_transactional_batch() {
+    MirrorScript::run(Script::setup(), Compact, |script| {
+        script.source().write(Transactional(FIRST), &[(FIRST_KEY, true); 3], script.world.now);
+        script.end_transaction(FIRST, Marker::Abort);
+        script.write(Anonymous, &[1]);
+        script.source().compact(false);
+        script.source().delete_below(1);
+        let first = script.source().batches()[0].header;
+        assert!(first.record_count == 0 && first.attributes.is_transactional(), "vacuous");
+        assert_eq!([first.base_offset, first.next_offset()], [0, 3].map(Offset::new), "vacuous");
+        script.copy_once();
+        assert_eq!(script.replica(A).log_start(), Offset::new(1));
+    });
+}
+
+/// A gap up to the source's log start would end inside the batch that follows.
+#[test]
+fn source_seems_empty_after_an_election() {
+    MirrorScript::run(Script::setup(), Delete, |script| {
+        script.source().write(Anonymous, &[(FIRST_KEY, true); 3], script.world.now);
+        script.source().delete_below(1);
+        script.source().elect();
+        script.start_copier();
+        script.run_until("the source seems to be empty", |Script { world, .. }| {
+            world.totals.has_occurred(Occurrence::SeeminglyEmptySource)
+        });
+        script.run_for(WHILE);
+        assert_eq!(script.replica(A).reader().log_end(), Offset::ZERO, "the gap is filled");
+        script.source().raise_high_watermark();
+        script.catch_up();
+    });
+}
+
 #[test]
 fn compaction_leaves_a_gap_within_a_transaction() {
     assert_catches(&[(Product(Defect::SealAnyGap), FORGOTTEN)], Compact, |script| {

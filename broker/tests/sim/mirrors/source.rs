@@ -214,6 +214,11 @@ impl SourceLog {
         self.low_watermark = self.batches.last().map(|it| it.header.base_offset.get());
     }
 
+    /// Lets the high watermark of a new leader reach the log end.
+    pub fn raise_high_watermark(&mut self) {
+        self.low_watermark = None;
+    }
+
     /// Elects a replica that lacks the last batches. Returns false if no batch can be lost.
     pub fn elect_uncleanly(&mut self, lost_batches: usize) -> bool {
         let lost = self.batches.iter().rev().take(lost_batches);
@@ -348,7 +353,7 @@ impl Source {
                 [chances.compaction, 20, chances.unclean_election, chances.recreation, 150]
                     .map(happens);
             let log = &mut self.logs[index];
-            log.low_watermark = None;
+            log.raise_high_watermark();
             if compacts {
                 log.compact(false);
             }
