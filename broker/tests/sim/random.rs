@@ -237,17 +237,6 @@ fn mixed_histories_with_the_trash() {
     run(0..6, Setup::mixed().with_trash()).assert_trash(false);
 }
 
-/// With seed 2168, a broker that is switched off gets a new replica. With seed 2632, a mirror gets
-/// a new replica after a producer has expired whose marker is uncommitted. With seed 2909, a
-/// coordinator commits a decision and gives up its replica in one step.
-#[test]
-#[ignore = "slow: runs long histories"]
-fn rare_mixed_histories() {
-    for seed in [2168, 2632, 2909] {
-        run(seed..seed + 1, Setup::mixed());
-    }
-}
-
 /// The test of `make sim-cluster`, which passes its variables on.
 #[test]
 #[ignore = "slow: tries many cases"]

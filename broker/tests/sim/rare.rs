@@ -32,6 +32,23 @@ fn rebuilt_replica_moves_away_and_leaves_no_files() {
     script.recover();
 }
 
+/// The operator switches drained brokers off, which is no fault. So the checks must allow this
+/// removal even in a history without faults.
+#[test]
+fn switched_off_broker_is_removed_for_lag() {
+    let mut script = Script::new(Script::setup());
+    script.commit();
+    // The lag begins first, so that the leader removes B before the controller fences B.
+    script.starve(B);
+    script.append_on(&[A, C]);
+    script.run_for(3 * WHILE / 2);
+    script.world.is_disturbed = false;
+    script.world.switch_off(B);
+    script.await_isr(&[A, C]);
+    script.world.totals.assert_occurred(&[Occurrence::LagOfGoneBroker]);
+    script.await_acknowledgements();
+}
+
 /// With the new durability, the former leader could commit a batch that the next leader has lost.
 #[test]
 fn one_image_removes_the_leader_and_ends_the_syncs() {

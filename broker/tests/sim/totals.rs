@@ -47,6 +47,8 @@ pub enum Occurrence {
     /// A follower has copied from another follower, because the leader's log is damaged.
     CopyPastDamage,
     RemovedBroker,
+    /// A leader has proposed to remove a broker for lag that is switched off for good.
+    LagOfGoneBroker,
     /// A broker has deleted the folder of a replica that moved while the broker was down.
     LateDeletion,
     /// A follower has served a consumer.

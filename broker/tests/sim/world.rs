@@ -501,9 +501,12 @@ impl World {
             return Ok(());
         }
         let replicas = self.machines[index].process.as_ref().and_then(|it| it.replicas.as_ref());
-        let mut lagging = replicas.map(|it| it.proposals.take_lagging()).unwrap_or_default();
+        let proposed = replicas.map(|it| it.proposals.take_lagging()).unwrap_or_default();
         // A drained broker that is switched off may get new replicas if its drain is cancelled.
-        lagging.retain(|(_, broker)| self.machines[index_of(*broker)].presence != Presence::Gone);
+        let (gone, lagging): (Vec<_>, Vec<_>) = proposed
+            .into_iter()
+            .partition(|(_, broker)| self.machines[index_of(*broker)].presence == Presence::Gone);
+        self.totals.note(Occurrence::LagOfGoneBroker, gone.len() as u64);
         if !self.is_disturbed {
             self.lag_removals.check(&lagging, self.invariants.image())?;
         }

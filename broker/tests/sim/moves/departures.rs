@@ -42,7 +42,7 @@ impl World {
         if self.has_quorum { has_all_votes } else { index != self.controller }
     }
 
-    fn switch_off(&mut self, index: usize) {
+    pub fn switch_off(&mut self, index: usize) {
         self.history.log(Node::Broker(index), || "leaves for good".to_owned());
         self.lose_power(index, Crash::seeded(0), Duration::ZERO);
         self.quorum.lock().unwrap().lose_disk(index);

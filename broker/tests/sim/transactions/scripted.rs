@@ -1,7 +1,9 @@
 //! Fixed schedules of rare failures, for which there is no planted defect.
 
 use std::path::Path;
+use std::time::Duration;
 
+use thalweg_broker::cluster::{MoveAction, MoveReason};
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_storage::fs::FileSystem;
@@ -10,7 +12,9 @@ use thalweg_test::history::RecordId;
 use super::calls::Copied;
 use super::script::{ABORT, COMMIT, COORDINATOR, LEADER, Protocol, TransactionScript};
 use super::session::{Step, fetched_offset};
-use crate::machine::write_file;
+use crate::machine::{broker_of, write_file};
+use crate::messages::Message;
+use crate::moves::order;
 use crate::script::{Script, WHILE};
 use crate::world::Event;
 
@@ -35,6 +39,42 @@ fn coordinator_is_lost_before_its_markers_arrive() {
     script.succeed(&COMMIT);
     script.lose(COORDINATOR);
     assert_eq!(fetched_offset(&script.succeed(&Step::FetchOffset)), Some(7));
+    script.finish(&[1]);
+}
+
+/// The checks must learn of that commit, or they take the decision's markers for undecided markers.
+#[test]
+fn coordinator_commits_and_loses_its_replica_in_one_step() {
+    let mut script = TransactionScript::new(Protocol::New, Script::setup());
+    script.succeed(&script.write(1));
+    script.run_for(WHILE / 8);
+    let shard = script.shard();
+    let replica = script.world.machines[COORDINATOR].partition(shard).unwrap();
+    script.set_sync_time(COORDINATOR, WHILE / 2);
+    script.send_to(COORDINATOR, &COMMIT);
+    script.run_for(WHILE / 4);
+    let log_end = replica.reader().log_end();
+    assert!(replica.high_watermark() < log_end, "vacuous: no decision waits for a sync");
+
+    // The first step after this time ends the sync, and applies the move.
+    let now = script.world.now;
+    script.world.machines[COORDINATOR].blocked = Some((now, now + WHILE));
+    // The next leader of the shard must not commit the decision before that step.
+    script.hold(|it| matches!(it.message, Message::Fetch(_) | Message::Synced(_)));
+    let to = vec![broker_of(0), broker_of(LEADER)];
+    let start = MoveAction::Start { to, reason: MoveReason::Manual, keeps_factor: false };
+    script.request(&order(shard, start));
+    let end = usize::try_from(log_end.get()).unwrap();
+    script.run_until("the replica is removed", |Script { world, .. }| {
+        let is_removed = world.machines[COORDINATOR].partition(shard).is_none();
+        let is_committed = world.invariants.committed(shard).len() >= end;
+        assert_eq!(is_committed, is_removed, "the commit and the removal need the same step");
+        is_removed
+    });
+    assert_eq!(replica.high_watermark(), log_end);
+
+    script.set_sync_time(COORDINATOR, Duration::ZERO);
+    script.release();
     script.finish(&[1]);
 }
 
