@@ -4,9 +4,9 @@
 //! Pure: the inputs are an image and the answers of the brokers. Each word for a state has its own
 //! subject:
 //!
-//! - A *directory* is troubled if it is full or hangs, or if its broker is in quarantine.
-//! - A *broker* is sick if it is in quarantine or has a troubled directory.
-//! - A *replica* is healthy if its broker is neither fenced nor stopping, and its directory is
+//! - A directory is *troubled* if it is full or hangs, or if its broker is in quarantine.
+//! - A broker is *sick* if it is in quarantine or has a troubled directory.
+//! - A replica is *healthy* if its broker is neither fenced nor stopping, and its directory is
 //!   neither offline nor troubled.
 //!
 //! A replica or voter *counts* if it could take over now. Its broker must run, answer, and not be

@@ -1,7 +1,7 @@
 //! Executes a workload: warm-up, measurement, and the check of the records.
 //!
 //! A `Phase` is the result of the measured part. For `--verify`, writers link their records into
-//! hash *chains*, one for each writer and partition, which a final read compares.
+//! [chains](super::source), which a final read compares.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

@@ -1,8 +1,8 @@
 //! Readers: each has its own connection and its share of the partitions, and decodes every record.
 //!
 //! `read_once` reads existing records, and can verify their hash chains. `follow` runs beside the
-//! writers, and measures latency by the *stamp* at the start of each value, which has its time of
-//! sending since `base`.
+//! writers, and measures latency by the [stamp](super::source) of each value, whose time counts
+//! from `base`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

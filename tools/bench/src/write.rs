@@ -2,8 +2,8 @@
 //! time, until its limit of records or time.
 //!
 //! Only some records, the *samples*, have their latency measured. If the run has readers or is
-//! verified, each value begins with a *stamp*. It has the time of sending, or zero in a record that
-//! is no sample, and links the record into the hash *chain* of its writer and partition.
+//! verified, each value begins with a [stamp](super::source). Its time is zero in a record that is
+//! no sample.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

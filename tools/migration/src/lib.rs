@@ -1,8 +1,7 @@
 //! Copies a live cluster with Kafka's protocol into mirrors of Thalweg, at the same offsets.
 //!
-//! The *source* is the old cluster ("theirs", "there"), and the *target* the new cluster ("ours",
-//! "here"). A *mirror* is a read-only copy of a topic in the target, until its *promotion* makes it
-//! writable.
+//! `docs/reference/glossary.md` defines mirror, source, target and promotion. Names in the code
+//! also call the source "theirs" or "there", and the target "ours" or "here".
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!

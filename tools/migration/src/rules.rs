@@ -1,8 +1,8 @@
 //! The ACLs and quotas of a cluster, and the changes that turn one set into another.
 //!
 //! A *rule* is an ACL or a quota. Its *name* is a JSON array of its identifying parts. The
-//! migration's state in the target has an *entry* under that name for each copied rule, which tells
-//! it from the target's own rules.
+//! migration's state in the target has a *rule entry* under that name for each copied rule, which
+//! tells it from the target's own rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! `thalweg migrate` without a command: runs a copier, and shows its progress.
 //!
-//! A *copier* fills *mirrors*: read-only topics with the records of another cluster, the *source*.
-//! It follows the source until a signal arrives; with `--once` it ends when it has caught up.
+//! The copier follows the source until a signal arrives; with `--once` it ends when it has caught
+//! up.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

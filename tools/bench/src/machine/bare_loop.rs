@@ -1,6 +1,6 @@
-//! The bare produce loop: the least work that a broker can do. A client encodes records into
-//! batches and sends them, several in flight; a server reads each from the socket, checks its
-//! CRC-32C, writes it to a file and acknowledges it.
+//! The *bare loop*: the least work that a broker can do. A client encodes records into batches and
+//! sends them, several in flight; a server reads each from the socket, checks its CRC-32C, writes
+//! it to a file and acknowledges it.
 //!
 //! Each connection has one client thread and one server thread in this process. The client
 //! library's own encoder builds the batches.

@@ -1,6 +1,5 @@
 //! `thalweg bench machine`: measures this machine without a broker. It covers the pauses of CPU
-//! cores, memory, disk, loopback, and the *bare loop*, which only receives, checks and writes
-//! batches.
+//! cores, memory, disk, loopback, and the [bare loop](super::bare_loop).
 
 use std::io;
 use std::path::{Path, PathBuf};

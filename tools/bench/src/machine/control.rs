@@ -1,9 +1,8 @@
 //! The control of a run: comparable work without a broker, measured when the run has ended.
 //!
-//! `Kind::of` chooses the work. The *bare loop* sends batches over loopback to a thread that checks
-//! them and writes them to files. It runs twice: *fresh*, into memory that was not used lately, and
-//! again after the run's files are deleted. *Pauses* are the times in which a CPU core is not
-//! available.
+//! `Kind::of` chooses the work. The [bare loop](super::bare_loop) runs twice: *fresh*, into memory
+//! that was not used lately, and again after the run's files are deleted. *Pauses* are the times in
+//! which a CPU core is not available.
 
 use std::path::Path;
 use std::time::Duration;

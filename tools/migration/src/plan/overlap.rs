@@ -1,4 +1,5 @@
-//! The mirror's last records, which the source must confirm before a copier appends behind them.
+//! The *overlap*: the mirror's last records, which the source must confirm before a copier appends
+//! behind them.
 //!
 //! The copier compares up to 64 records of the mirror's last batch: after its start, after any
 //! error on either side, and after 10 s without a response. The time for which a quota holds up a

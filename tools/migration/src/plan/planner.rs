@@ -1,9 +1,9 @@
 //! Plans the copying of one partition: fetches from the source, appends to the mirror, deletions.
 //!
-//! The *overlap* is the mirror's last records. The source must have the same records before
-//! anything is appended; a contradiction is a *divergence*. A *piece* is a run of fetched batches
-//! that waits for its append. `Confirm` is an empty append, which returns the mirror's offsets and
-//! proves that the topic is still a mirror.
+//! The source must have the same records as the `Overlap` before anything is appended; a
+//! contradiction is a *divergence*. A *piece* is a run of fetched batches that waits for its
+//! append. `Confirm` is an empty append, which returns the mirror's offsets and proves that the
+//! topic is still a mirror.
 //!
 //! Keeps one request to each side in flight. Only the mirror's log decides where copying
 //! continues, so any number of planners may work on one partition.

@@ -1,8 +1,8 @@
 //! One uninterrupted pass over a partition of the source: first the overlap, then new batches.
 //!
-//! The *overlap* is the mirror's last records, which are fetched again to check that the source
-//! still has the same log. The batches behind it become *pieces*, which the planner appends. A
-//! *gap* is a range of offsets that the source has deleted or compacted away.
+//! The [overlap](super::overlap) is fetched again to check that the source still has the same log.
+//! The batches behind it become [pieces](super::planner), which the planner appends. A *gap* is a
+//! range of offsets that the source has deleted or compacted away.
 //!
 //! Checks headers and checksums, and decodes only the records of the overlap.
 //!

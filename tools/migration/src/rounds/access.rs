@@ -1,5 +1,5 @@
-//! Copies ACLs and quotas, together called *rules*, from the source ("theirs") to the target
-//! ("ours").
+//! Copies [rules](crate::rules), which are ACLs and quotas, from the source ("theirs") to the
+//! target ("ours").
 //!
 //! Without `--follow-access`, they are copied only before the first mirror: during the
 //! cut-over, the source gets denials that are meant for the source alone.

@@ -1,7 +1,7 @@
 //! The things that a queue has beyond the offsets of a group: its entries, and its settings.
 //!
-//! The *entries* are the state of single records above the queue's start offset. Their digest is
-//! stored as commit metadata, so that the next round can tell whether they have changed.
+//! The digest of the [entries](super::groups) is stored as commit metadata, so that the next round
+//! can tell whether they have changed.
 
 use thalweg_base::config::QUEUE_PAUSED;
 use thalweg_client::{AdminError, ErrorCode};
