@@ -2,9 +2,9 @@
 //!
 //! The rules concern the order of dependencies between packages, modules and files, the content of
 //! `mod.rs` files, the length of test names, packed statements, the width and first words of
-//! comments, the place of `unsafe`, and the lints of packages with unsafe code. Each rule is a
-//! function that returns a list of complaints. A test for each rule checks that it finds a
-//! violation.
+//! comments, the definitions of terms, the place of `unsafe`, and the lints of packages with unsafe
+//! code. Each rule is a function that returns a list of complaints. A test for each rule checks
+//! that it finds a violation.
 #![allow(clippy::expect_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 mod cycles;
@@ -16,6 +16,7 @@ mod imports;
 mod manifests;
 mod modules;
 mod source;
+mod terms;
 mod test_names;
 mod verdicts;
 mod words;
@@ -81,6 +82,13 @@ fn slow_tier_knows_each_reason_to_ignore_a_test() {
 #[test]
 fn comments_begin_with_a_noun() {
     demand_none(&words::comments_without_noun(&source::all()));
+}
+
+#[test]
+fn each_term_is_defined_once() {
+    let glossary = std::fs::read_to_string(workspace().join(terms::GLOSSARY));
+    let glossary = glossary.expect("the glossary");
+    demand_none(&terms::defined_twice(&source::all(), &glossary));
 }
 
 #[test]
