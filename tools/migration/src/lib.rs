@@ -14,7 +14,7 @@
 //! again in each package that awaits it.
 
 mod audit;
-mod committed;
+mod compare;
 mod context;
 mod copier;
 mod inventory;

@@ -34,13 +34,13 @@ use thalweg_protocol::{TopicId, TopicPartition};
 
 use self::logs::{BothLogs, Matches};
 use crate::audit::{find_hidden, reach};
+use crate::compare::Place;
 use crate::inventory::{Action, Inventory, Role, of_source};
 use crate::mirrors::partition;
 use crate::options::NamePattern;
 use crate::promote::Wanted;
 use crate::settings::setting;
 use crate::source::{Boundary, Source, SourceError};
-use crate::verify::Place;
 
 /// The settings by which the source may remove records that are kept here.
 const CLEANUP_SETTINGS: [&str; 3] = ["cleanup.policy", "retention.ms", "retention.bytes"];

@@ -12,7 +12,7 @@ use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{Batch, BatchError};
 use thalweg_protocol::{Offset, ProducerId};
 
-use super::digest::{digest, key_hash};
+use crate::compare::{digest, key_hash};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Side {

@@ -4,7 +4,6 @@
 //! ([`GroupRound`]), for a promotion ([`Promotion`]), and the comparison of compacted logs
 //! ([`KeyComparison`]). Never reads a clock or sends a request, so the simulator runs them, too.
 
-mod digest;
 mod freshness;
 mod groups;
 mod keys;
@@ -17,7 +16,6 @@ mod stop;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use digest::digests;
 pub use freshness::Checked;
 pub use groups::{
     GroupCommit, GroupCommits, GroupKey, GroupRound, GroupStep, OurOffset, SourceOffset,

@@ -9,8 +9,8 @@
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::Batch;
 
-use super::digest::digests;
 use super::stop::Stop;
+use crate::compare::digests;
 
 /// The most records that are compared, so that thousands of partitions need little memory.
 const RECORDS_MAX: usize = 64;

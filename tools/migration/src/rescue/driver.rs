@@ -24,14 +24,13 @@ use super::sending::{ProducerOptions, TRANSACTION_BYTES, Volume, open_producer, 
 use super::survey::Survey;
 use super::transactions::{Beginnings, Transactions, aborted_here, measure, read_transactions};
 use crate::audit::{find_hidden, refresh_findings, target_readers};
+use crate::compare::{Cursor, Logs, Place};
 use crate::inventory::{Action, Inventory, MIRRORS_TARGET, of_source};
 use crate::plan::Side;
 use crate::promotions::PromotedTopic;
 use crate::settings::has_policy;
 use crate::source::{Boundary, Source, Topic};
-use crate::verify::{
-    Cursor, Logs, Place, find_divergence, read_schemas, require_copies, uncompared,
-};
+use crate::verify::{find_divergence, read_schemas, require_copies, uncompared};
 
 const GOING_BACK: &str = "has MirrorMaker's copies in the source, because the way back has begun; \
     a rescue would repeat them";

@@ -9,9 +9,8 @@ use thalweg_operations::schemas::schema_labels;
 use thalweg_operations::values::{count, names};
 use thalweg_protocol::batch::RecordRef;
 
-use crate::committed::{CommittedBatches, hash};
+use crate::compare::{CommittedBatches, KEYS_MAX, Logs, Place, hash};
 use crate::plan::Side;
-use crate::verify::{KEYS_MAX, Logs, Place};
 
 /// Producers repeat their records soon after a failover, so only this many records of a partition
 /// are searched for repetitions, in each cluster.

@@ -13,9 +13,8 @@ use thalweg_operations::{Failure, FailureKind};
 use thalweg_protocol::ProducerId;
 
 use super::late_records::show_key;
-use crate::committed::{CommittedBatches, hash};
+use crate::compare::{CommittedBatches, Cursor, KEYS_MAX, Logs, Place, hash};
 use crate::plan::Side;
-use crate::verify::{Cursor, KEYS_MAX, Logs, Place};
 
 /// The keys that others have written to one partition since the comparison.
 #[derive(Default)]

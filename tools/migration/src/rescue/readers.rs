@@ -9,9 +9,9 @@ use thalweg_operations::values::count;
 use thalweg_queues::UnfinishedJobs;
 
 use crate::audit::reach;
+use crate::compare::Place;
 use crate::inventory::{of_source, source_groups};
 use crate::source::{GroupKind, Source};
-use crate::verify::Place;
 
 /// A group or queue of the source in one partition.
 struct Readership {

@@ -11,11 +11,10 @@ use thalweg_operations::Failure;
 use thalweg_protocol::batch::{Batch, TimestampType};
 
 use super::late_records::{content_hash, timed_hash};
-use crate::committed::CommittedBatches;
+use crate::compare::{CommittedBatches, KEYS_MAX, Logs, Place};
 use crate::inventory::Inventory;
 use crate::plan::Side;
 use crate::settings::has_policy;
-use crate::verify::{KEYS_MAX, Logs, Place};
 
 /// The late records that are looked up in one reading of the promoted topic.
 struct Candidates {

@@ -15,12 +15,13 @@ use super::key_encodings::KeyEncodings;
 use super::late_records::LateRecords;
 use super::readers::Readers;
 use super::schemas::UsedSchemas;
+use crate::compare::{Cursor, Logs, Place};
 use crate::inventory::Inventory;
 use crate::patience::patiently;
 use crate::plan::Side;
 use crate::settings::{has_policy, setting};
 use crate::source::Source;
-use crate::verify::{Cursor, Logs, Place, read_schemas};
+use crate::verify::read_schemas;
 
 pub(super) struct Survey {
     ours: DescribedTopic,

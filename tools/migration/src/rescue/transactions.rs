@@ -14,9 +14,8 @@ use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{Offset, ProducerId, Sequence};
 
 use super::sending::Volume;
-use crate::committed::{CommittedBatches, Markers};
+use crate::compare::{CommittedBatches, Cursor, KEYS_MAX, Logs, Markers, Place};
 use crate::plan::Side;
-use crate::verify::{Cursor, KEYS_MAX, Logs, Place};
 
 /// The offsets in the first step of the backward search for the beginnings of transactions.
 const SEARCH_OFFSETS_MIN: i64 = 1_024;

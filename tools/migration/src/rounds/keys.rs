@@ -10,10 +10,11 @@ use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
 use tokio::time::sleep;
 
+use crate::compare::{Logs, Place};
 use crate::context::Context;
 use crate::mirrors::{MirrorPartition, Slot};
 use crate::plan::Checked;
-use crate::verify::{Logs, Place, compare_keys};
+use crate::verify::compare_keys;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A comparison reads both logs, so a partition gets at most one in this time.

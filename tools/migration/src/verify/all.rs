@@ -16,11 +16,11 @@ use thalweg_operations::{Failure, values};
 
 use super::groups::GroupComparison;
 use super::keys::compare_keys;
-use super::logs::{Logs, Place};
 use super::records::{compare_records, find_divergence, uncompared};
 use super::result::Verified;
 use super::schemas::clashing_ids;
 use crate::audit::run_audit;
+use crate::compare::{Logs, Place};
 use crate::inventory::{Action, Inventory, Role, of_source};
 use crate::mirrors::missing_beginning;
 use crate::options::Scope;

@@ -7,11 +7,9 @@
 use thalweg_operations::Failure;
 use thalweg_protocol::Offset;
 
-use super::logs::{Cursor, Logs, Place, unreadable};
+use crate::compare::{Cursor, KEYS_MAX, Logs, Place, unreadable};
 use crate::plan::{KeyComparison, KeyDifference, KeySlice, Side};
 
-/// The keys of both sides in one pass, which take about 50 MiB.
-pub(crate) const KEYS_MAX: usize = 1_500_000;
 const SHOWN_BYTES_MAX: usize = 100;
 
 /// Returns the number of keys with equal values below `end`, or the first difference.

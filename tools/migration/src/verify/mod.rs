@@ -3,14 +3,12 @@
 mod all;
 mod groups;
 mod keys;
-mod logs;
 mod records;
 mod result;
 mod schemas;
 
 pub use all::{VerifyProgress, verify};
-pub(crate) use keys::{KEYS_MAX, compare_keys};
-pub(crate) use logs::{Cursor, Logs, Place};
+pub(crate) use keys::compare_keys;
 pub(crate) use records::{find_divergence, require_copies, uncompared};
 pub use result::Verified;
 pub(crate) use schemas::read_schemas;

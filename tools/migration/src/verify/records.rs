@@ -9,8 +9,8 @@ use thalweg_operations::Failure;
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{Batch, BatchHeader};
 
-use super::logs::{Cursor, Logs, Place};
-use crate::plan::{Side, digests};
+use crate::compare::{Cursor, Logs, Place, digests};
+use crate::plan::Side;
 
 /// The offsets in the first step of the backward search for a divergence.
 const SEARCH_OFFSETS_MIN: i64 = 64;

@@ -5,7 +5,7 @@ use thalweg_operations::schemas::SchemaLog;
 use thalweg_operations::{Failure, values};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
-use super::logs::{Cursor, Logs, Place};
+use crate::compare::{Cursor, Logs, Place};
 use crate::inventory::{Action, Inventory};
 use crate::plan::Side;
 

@@ -10,10 +10,9 @@ use thalweg_client::{
 };
 use thalweg_operations::Failure;
 
-use crate::committed::{CommittedBatches, hash};
+use crate::compare::{CommittedBatches, KEYS_MAX, Logs, Place, hash};
 use crate::plan::{KeySlice, Side};
 use crate::source::Source;
-use crate::verify::{KEYS_MAX, Logs, Place};
 
 /// Limits the memory for the records in [`Matches::surplus`] to about 150 MiB.
 const SURPLUS_MAX: usize = 4_000_000;

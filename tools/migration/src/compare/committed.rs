@@ -9,8 +9,8 @@ use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{Batch, BatchHeader};
 use thalweg_protocol::{Offset, ProducerId};
 
+use super::logs::{Cursor, Logs, Place};
 use crate::plan::Side;
-use crate::verify::{Cursor, Logs, Place};
 
 /// Stands for some parts of a record, within one process.
 pub(crate) fn hash(parts: &impl Hash) -> u64 {

@@ -5,6 +5,9 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use thalweg_protocol::batch::{Batch, BatchHeader, RecordRef};
 use thalweg_protocol::{Offset, ProducerId};
 
+/// The keys of both sides in one pass, which take about 50 MiB.
+pub(crate) const KEYS_MAX: usize = 1_500_000;
+
 /// The offset and the hash of each record. A batch that cannot be decoded counts as one record.
 /// A seal counts as none, because only one side may have it.
 pub(crate) fn digests(batch: &Batch) -> Vec<(Offset, u64)> {
@@ -23,7 +26,7 @@ pub(crate) fn digests(batch: &Batch) -> Vec<(Offset, u64)> {
 }
 
 /// Covers only what compaction leaves unchanged.
-pub(super) fn digest(header: &BatchHeader, record: &RecordRef<'_>) -> u64 {
+pub(crate) fn digest(header: &BatchHeader, record: &RecordRef<'_>) -> u64 {
     let mut hasher = DefaultHasher::new();
     let attributes = header.attributes;
     (header.producer, header.producer_epoch).hash(&mut hasher);
@@ -35,7 +38,7 @@ pub(super) fn digest(header: &BatchHeader, record: &RecordRef<'_>) -> u64 {
     hasher.finish()
 }
 
-pub(super) fn key_hash(key: &[u8]) -> u64 {
+pub(crate) fn key_hash(key: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
     key.hash(&mut hasher);
     hasher.finish()

@@ -104,7 +104,7 @@ impl<'a> Logs<'a> {
     }
 
     /// The first offset that both sides have.
-    pub(super) async fn common_start(&self, place: &Place) -> Result<Offset, Failure> {
+    pub(crate) async fn common_start(&self, place: &Place) -> Result<Offset, Failure> {
         Ok(self.start(Side::Source, place).await?.max(self.start(Side::Mirror, place).await?))
     }
 
@@ -235,7 +235,7 @@ impl<'a> Logs<'a> {
     }
 }
 
-pub(super) fn unreadable(
+pub(crate) fn unreadable(
     place: &Place,
     side: Side,
     offset: Offset,
