@@ -1,22 +1,74 @@
 //! Reads the committed data of either cluster, for comparisons by content instead of by offset.
 
-use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use thalweg_operations::Failure;
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
-use thalweg_protocol::batch::{Batch, BatchHeader};
+use thalweg_protocol::batch::{Batch, BatchHeader, Record};
 use thalweg_protocol::{Offset, ProducerId};
 
+use super::digest::{Digest, Likeness};
 use super::logs::{Cursor, Logs, Place};
-use crate::plan::Side;
+use super::side::Side;
 
-/// Stands for some parts of a record, within one process.
-pub(crate) fn hash(parts: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    parts.hash(&mut hasher);
-    hasher.finish()
+/// Decodes the records of a batch. They share the batch's memory.
+pub(crate) fn records_of(batch: &Batch) -> Result<Vec<Record>, Failure> {
+    let records = batch.records().and_then(|records| records.into_iter().collect());
+    records.map_err(Failure::from_error)
+}
+
+/// A record of [`CommittedRecords`].
+pub(crate) struct CommittedRecord {
+    pub(crate) header: BatchHeader,
+    pub(crate) record: Record,
+    /// Whether the record belongs to a transaction without a marker.
+    pub(crate) may_be_open: bool,
+}
+
+impl CommittedRecord {
+    pub(crate) fn digest(&self, likeness: Likeness) -> Digest {
+        Digest::new(&self.header, &self.record.borrow(), likeness)
+    }
+}
+
+/// The records in a range of one log, without markers and aborted records.
+pub(crate) struct CommittedRecords {
+    batches: CommittedBatches,
+    /// The rest of the current batch.
+    unread: VecDeque<CommittedRecord>,
+}
+
+impl CommittedRecords {
+    pub(crate) fn new(side: Side, offsets: Range<Offset>) -> Self {
+        Self { batches: CommittedBatches::new(side, offsets), unread: VecDeque::new() }
+    }
+
+    pub(crate) async fn next(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+    ) -> Result<Option<CommittedRecord>, Failure> {
+        while self.unread.is_empty()
+            && let Some(batch) = Box::pin(self.batches.next(logs, place)).await?
+        {
+            let header = batch.header;
+            let may_be_open = self.batches.may_be_open(&header);
+            let offsets = self.batches.cursor.start..self.batches.cursor.end;
+            for record in records_of(&batch)? {
+                if offsets.contains(&record.offset) {
+                    self.unread.push_back(CommittedRecord { header, record, may_be_open });
+                }
+            }
+        }
+        Ok(self.unread.pop_front())
+    }
+
+    /// The number of records that were passed, including markers and aborted records. At the end,
+    /// it is less than the length of the range if the log has removed records.
+    pub(crate) const fn stored(&self) -> i64 {
+        self.batches.stored
+    }
 }
 
 /// The ends of the transactions in a range of one log.

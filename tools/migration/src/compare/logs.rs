@@ -1,5 +1,4 @@
-//! Reads one partition batch by batch, from either *side* of a migration: the source cluster, or
-//! the mirror in Thalweg.
+//! Reads one partition batch by batch, from either [`Side`] of a migration.
 //!
 //! A read skips records that were deleted meanwhile. It repeats transient failures until `PATIENCE`
 //! has passed, and responses without progress `ATTEMPTS_MAX` times.
@@ -13,13 +12,15 @@ use bytes::Bytes;
 use thalweg_client::{Admin, BatchPosition, LeaderEpoch, OffsetQuery, StoredBatches};
 use thalweg_operations::Failure;
 use thalweg_protocol::batch::{Batch, BatchReader};
-use thalweg_protocol::{BrokerId, Offset, TopicId, TopicPartition};
+use thalweg_protocol::{BrokerId, Offset, TimestampMs, TopicId, TopicPartition};
 use tokio::time::{Instant, sleep};
 
+#[cfg(test)]
+use super::in_memory::MemoryLog;
+use super::side::Side;
 use crate::inventory::of_source;
 use crate::mirrors::partition;
 use crate::patience::PATIENCE;
-use crate::plan::Side;
 use crate::source::{Boundary, FetchPosition, Fetcher, Leader, Source, SourceErrorKind, Topic};
 
 const READ_BYTES: u32 = 1024 * 1024;
@@ -79,11 +80,12 @@ enum Loaded {
     Again(String),
 }
 
-pub(crate) struct Logs<'a> {
-    admin: &'a Admin,
-    source: &'a Source,
-    fetchers: BTreeMap<BrokerId, Fetcher>,
-    read_bytes: &'a AtomicU64,
+/// The logs of both sides.
+pub(crate) enum Logs<'a> {
+    Clusters(Clusters<'a>),
+    /// The logs of one partition, by side.
+    #[cfg(test)]
+    InMemory(&'a [MemoryLog; 2]),
 }
 
 impl<'a> Logs<'a> {
@@ -92,34 +94,50 @@ impl<'a> Logs<'a> {
         source: &'a Source,
         read_bytes: &'a AtomicU64,
     ) -> Self {
-        Self { admin, source, fetchers: BTreeMap::new(), read_bytes }
+        Self::Clusters(Clusters { admin, source, fetchers: BTreeMap::new(), read_bytes })
     }
 
     pub(crate) async fn start(&self, side: Side, place: &Place) -> Result<Offset, Failure> {
-        self.offset(side, place, Boundary::Start, OffsetQuery::Earliest).await
+        match self {
+            Self::Clusters(clusters) => {
+                clusters.offset(side, place, Boundary::Start, OffsetQuery::Earliest).await
+            }
+            #[cfg(test)]
+            Self::InMemory(logs) => Ok(logs[side as usize].start),
+        }
     }
 
     pub(crate) async fn end(&self, side: Side, place: &Place) -> Result<Offset, Failure> {
-        self.offset(side, place, Boundary::End, OffsetQuery::Latest).await
+        match self {
+            Self::Clusters(clusters) => {
+                clusters.offset(side, place, Boundary::End, OffsetQuery::Latest).await
+            }
+            #[cfg(test)]
+            Self::InMemory(logs) => Ok(logs[side as usize].end()),
+        }
+    }
+
+    /// The offset below which all records here are older than `time`. `None` if all records are.
+    pub(crate) async fn first_since(
+        &self,
+        place: &Place,
+        time: TimestampMs,
+    ) -> Result<Option<Offset>, Failure> {
+        match self {
+            Self::Clusters(clusters) => {
+                let query = OffsetQuery::AtOrAfter(time);
+                let found =
+                    clusters.admin.list_offset(&place.name, place.at.partition, query).await?;
+                Ok((found.offset != Offset::NONE).then_some(found.offset))
+            }
+            #[cfg(test)]
+            Self::InMemory(logs) => Ok(logs[Side::Mirror as usize].first_since(time)),
+        }
     }
 
     /// The first offset that both sides have.
     pub(crate) async fn common_start(&self, place: &Place) -> Result<Offset, Failure> {
         Ok(self.start(Side::Source, place).await?.max(self.start(Side::Mirror, place).await?))
-    }
-
-    async fn offset(
-        &self,
-        side: Side,
-        place: &Place,
-        theirs: Boundary,
-        ours: OffsetQuery,
-    ) -> Result<Offset, Failure> {
-        if side == Side::Mirror {
-            return Ok(self.admin.list_offset(&place.name, place.at.partition, ours).await?.offset);
-        }
-        let found = self.source.offset(&place.name, place.at.partition, theirs).await;
-        found.map_err(|error| of_source(&error))
     }
 
     /// The next batch with records below the cursor's end. Its checksum is verified.
@@ -152,7 +170,6 @@ impl<'a> Logs<'a> {
             };
             let cause = match loaded {
                 Loaded::Batches(batches) if attempts < ATTEMPTS_MAX => {
-                    self.read_bytes.fetch_add(batches.len() as u64, Ordering::Relaxed);
                     cursor.batches = BatchReader::new(batches);
                     continue;
                 }
@@ -181,6 +198,55 @@ impl<'a> Logs<'a> {
             sleep(PAUSE).await;
         }
         Ok(None)
+    }
+
+    async fn load(
+        &mut self,
+        side: Side,
+        place: &mut Place,
+        offset: Offset,
+    ) -> Result<Loaded, Failure> {
+        match self {
+            Self::Clusters(clusters) => {
+                let loaded = clusters.load(side, place, offset).await?;
+                if let Loaded::Batches(batches) = &loaded {
+                    clusters.read_bytes.fetch_add(batches.len() as u64, Ordering::Relaxed);
+                }
+                Ok(loaded)
+            }
+            #[cfg(test)]
+            Self::InMemory(logs) => {
+                let log = &logs[side as usize];
+                if log.is_damaged {
+                    return Err(unreadable(place, side, offset, &"it is damaged"));
+                }
+                Ok(log.read(offset).map_or(Loaded::OutOfRange, Loaded::Batches))
+            }
+        }
+    }
+}
+
+/// The connections through which [`Logs`] reads.
+pub(crate) struct Clusters<'a> {
+    admin: &'a Admin,
+    source: &'a Source,
+    fetchers: BTreeMap<BrokerId, Fetcher>,
+    read_bytes: &'a AtomicU64,
+}
+
+impl Clusters<'_> {
+    async fn offset(
+        &self,
+        side: Side,
+        place: &Place,
+        theirs: Boundary,
+        ours: OffsetQuery,
+    ) -> Result<Offset, Failure> {
+        if side == Side::Mirror {
+            return Ok(self.admin.list_offset(&place.name, place.at.partition, ours).await?.offset);
+        }
+        let found = self.source.offset(&place.name, place.at.partition, theirs).await;
+        found.map_err(|error| of_source(&error))
     }
 
     async fn load(

@@ -1,9 +1,34 @@
 //! Compares the log of a partition in the source with its log here.
+//!
+//! [`Logs`] reads the batches of either [`Side`], and [`CommittedRecords`] streams their committed
+//! records. A [`Digest`] stands for a record, under a [`Likeness`] that says which parts count.
+//! Three comparisons take the digests. They do no I/O.
+//!
+//! | comparison | question |
+//! |---|---|
+//! | [`ByOffset`](by_offset::ByOffset) | Do both logs have the same record at each offset? |
+//! | [`ByContent`] | Does one log have these records of the other log, at any offset? |
+//! | [`ByLastValue`] | Does each key have the same last value in both logs? |
 
+mod by_content;
+mod by_last_value;
+mod by_offset;
 mod committed;
 mod digest;
+#[cfg(test)]
+mod in_memory;
 mod logs;
+mod paired;
+mod side;
 
-pub(crate) use committed::{CommittedBatches, Markers, hash};
-pub(crate) use digest::{KEYS_MAX, digest, digests, key_hash};
+pub(crate) use by_content::ByContent;
+pub use by_last_value::KeySlice;
+pub(crate) use by_last_value::{ByLastValue, LastValue};
+pub(crate) use by_offset::Pairing;
+pub(crate) use committed::{CommittedBatches, CommittedRecords, Markers, records_of};
+pub(crate) use digest::{Digest, KEYS_MAX, Likeness, hash, stored_digests};
+#[cfg(test)]
+pub(crate) use in_memory::{MemoryLog, Sample};
 pub(crate) use logs::{Cursor, Logs, Place, unreadable};
+pub(crate) use paired::PairedLogs;
+pub use side::Side;

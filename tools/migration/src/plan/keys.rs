@@ -2,7 +2,7 @@
 //!
 //! The comparison is about the offsets below an end that both logs have reached. A key with a
 //! record from that end on is ignored, because either side may have compacted its older records.
-//! Memory is bounded: a pass that meets too many keys leaves half of them to another pass.
+//! This file follows the transactions, and [`ByLastValue`] takes their records once they commit.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -12,33 +12,7 @@ use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{Batch, BatchError};
 use thalweg_protocol::{Offset, ProducerId};
 
-use crate::compare::{digest, key_hash};
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Side {
-    Source,
-    Mirror,
-}
-
-/// The keys whose hashes end in certain bits. The default is all keys.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct KeySlice {
-    mask: u64,
-    bits: u64,
-}
-
-impl KeySlice {
-    pub(crate) const fn contains(self, key: u64) -> bool {
-        key & self.mask == self.bits
-    }
-
-    /// Keeps half of the keys, and returns the other half.
-    pub(crate) const fn split_off(&mut self) -> Self {
-        let next_bit = self.mask + 1;
-        self.mask |= next_bit;
-        Self { mask: self.mask, bits: self.bits | next_bit }
-    }
-}
+use crate::compare::{ByLastValue, Digest, KeySlice, LastValue, Likeness, Side, hash};
 
 /// A record that decides the value of its key on one side only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,55 +24,20 @@ pub struct KeyDifference {
     pub is_open: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Value {
-    offset: Offset,
-    /// Zero for a tombstone.
-    digest: u64,
-}
-
-#[derive(Debug, Default)]
-struct Log {
-    committed: HashMap<u64, Value>,
-    /// The values of the transactions that have no marker below the end.
-    open: BTreeMap<ProducerId, HashMap<u64, Value>>,
-}
-
-impl Log {
-    fn live(&self, key: u64, start: Offset) -> Option<Value> {
-        self.committed.get(&key).copied().filter(|value| value.digest != 0 && value.offset >= start)
-    }
-
-    fn end_transaction(&mut self, producer: ProducerId, marker: Marker) {
-        let values = self.open.remove(&producer).filter(|_| marker == Marker::Commit);
-        for (key, value) in values.into_iter().flatten() {
-            let last = self.committed.entry(key).or_insert(value);
-            if last.offset < value.offset {
-                *last = value;
-            }
-        }
-    }
-
-    fn maps(&self) -> impl Iterator<Item = &HashMap<u64, Value>> {
-        self.open.values().chain([&self.committed])
-    }
-
-    fn maps_mut(&mut self) -> impl Iterator<Item = &mut HashMap<u64, Value>> {
-        self.open.values_mut().chain([&mut self.committed])
-    }
-}
+/// The last record of each key in one transaction, by the key's hash.
+type Transaction = HashMap<u64, Digest>;
 
 /// One pass over both logs.
 #[derive(Debug)]
 pub struct KeyComparison {
     end: Offset,
-    slice: KeySlice,
     keys_max: usize,
-    logs: [Log; 2],
+    committed: ByLastValue,
+    /// For each side, the transactions that have no marker below the end.
+    open: [BTreeMap<ProducerId, Transaction>; 2],
     ignored: HashSet<u64>,
     /// The first marker of each producer from the end on.
     later_markers: BTreeMap<ProducerId, Marker>,
-    postponed: Vec<KeySlice>,
 }
 
 impl KeyComparison {
@@ -106,12 +45,12 @@ impl KeyComparison {
     pub fn new(end: Offset, slice: KeySlice, keys_max: usize) -> Self {
         Self {
             end,
-            slice,
             keys_max,
-            logs: Default::default(),
+            // The limit includes the other entries, so `feed` enforces it.
+            committed: ByLastValue::new(slice, usize::MAX),
+            open: Default::default(),
             ignored: HashSet::new(),
             later_markers: BTreeMap::new(),
-            postponed: Vec::new(),
         }
     }
 
@@ -119,35 +58,34 @@ impl KeyComparison {
     /// batches below the comparison's end were read.
     pub fn feed(&mut self, side: Side, batch: &Batch) -> Result<(), BatchError> {
         let header = &batch.header;
-        let log = &mut self.logs[side as usize];
         if header.attributes.is_control() {
             match ControlRecord::from_batch(batch)? {
                 Some(it) if header.base_offset < self.end => {
-                    log.end_transaction(header.producer, it.marker);
+                    self.end_transaction(side, header.producer, it.marker);
                 }
                 Some(it) => drop(self.later_markers.entry(header.producer).or_insert(it.marker)),
                 None => {}
             }
             return Ok(());
         }
-        let values = if header.attributes.is_transactional() && header.base_offset < self.end {
-            log.open.entry(header.producer).or_default()
-        } else {
-            &mut log.committed
-        };
+        let slice = self.committed.slice();
         for record in &batch.records()? {
             let record = record?;
-            let Some(key) = record.key.map(key_hash).filter(|it| self.slice.contains(*it)) else {
+            let Some(key) = record.key.map(hash).filter(|key| slice.contains(*key)) else {
                 continue;
             };
             if record.offset >= self.end {
                 self.ignored.insert(key);
+                continue;
+            }
+            let digest = Digest::new(header, &record, Likeness::Stored);
+            if header.attributes.is_transactional() {
+                self.open[side as usize].entry(header.producer).or_default().insert(key, digest);
             } else {
-                let digest = record.value.map_or(0, |_| digest(header, &record).max(1));
-                values.insert(key, Value { offset: record.offset, digest });
+                self.committed.add(side, digest);
             }
         }
-        while self.entries() > self.keys_max && self.slice.mask < u64::from(u32::MAX) {
+        while self.entries() > self.keys_max && self.committed.can_halve() {
             self.halve();
         }
         Ok(())
@@ -155,31 +93,41 @@ impl KeyComparison {
 
     /// Visits all keys, so it is for tests and the simulator.
     pub fn check_invariants(&self) -> Result<(), Violation> {
-        let Self { end, slice, .. } = *self;
-        for (key, value) in self.logs.iter().flat_map(Log::maps).flatten() {
-            invariant!(slice.contains(*key), "a pass keeps only its own keys", key, slice);
+        let end = self.end;
+        let slice = self.committed.slice();
+        for value in self.committed.pairs().flat_map(|(_, theirs, ours)| [theirs, ours]).flatten() {
             invariant!(value.offset < end, "values lie below the end", value, end);
         }
-        for key in &self.ignored {
-            invariant!(slice.contains(*key), "a pass ignores only its own keys", key, slice);
+        for key in self.transactions().flat_map(HashMap::keys).chain(&self.ignored) {
+            invariant!(slice.contains(*key), "a pass notes only its own keys", key, slice);
         }
-        for other in &self.postponed {
-            invariant!(!other.contains(slice.bits), "no key has two passes", other, slice);
+        self.committed.check_invariants()
+    }
+
+    fn end_transaction(&mut self, side: Side, producer: ProducerId, marker: Marker) {
+        let ended = self.open[side as usize].remove(&producer).unwrap_or_default();
+        if marker == Marker::Commit {
+            for digest in ended.into_values() {
+                self.committed.add(side, digest);
+            }
         }
-        Ok(())
+    }
+
+    fn transactions(&self) -> impl Iterator<Item = &Transaction> {
+        self.open.iter().flat_map(BTreeMap::values)
     }
 
     fn entries(&self) -> usize {
-        let maps = self.logs.iter().flat_map(Log::maps);
-        self.ignored.len() + maps.map(HashMap::len).sum::<usize>()
+        let open: usize = self.transactions().map(HashMap::len).sum();
+        self.ignored.len() + self.committed.entries() + open
     }
 
     fn halve(&mut self) {
-        self.postponed.push(self.slice.split_off());
-        let slice = self.slice;
+        self.committed.halve();
+        let slice = self.committed.slice();
         self.ignored.retain(|key| slice.contains(*key));
-        for map in self.logs.iter_mut().flat_map(Log::maps_mut) {
-            map.retain(|key, _| slice.contains(*key));
+        for transaction in self.open.iter_mut().flat_map(BTreeMap::values_mut) {
+            transaction.retain(|key, _| slice.contains(*key));
         }
     }
 
@@ -187,15 +135,17 @@ impl KeyComparison {
     /// the number of equal keys and the slices that need a pass of their own, or the first
     /// difference.
     pub fn finish(mut self, start: Offset) -> Result<(u64, Vec<KeySlice>), KeyDifference> {
-        let [source, mirror] = &self.logs;
-        self.ignored.extend(source.open.values().flat_map(HashMap::keys));
-        let is_compared = |key: &&u64| !self.ignored.contains(key);
+        let [open_in_source, open_in_mirror] = &self.open;
+        self.ignored.extend(open_in_source.values().flat_map(HashMap::keys));
+        let is_live = |value: &LastValue| value.hash.is_some() && value.offset >= start;
         let mut equal = 0;
         let mut differences = Vec::new();
-        let only_ours = mirror.committed.keys().filter(|key| !source.committed.contains_key(key));
-        for key in source.committed.keys().chain(only_ours).filter(is_compared) {
-            let theirs = source.live(*key, start);
-            let ours = mirror.live(*key, start);
+        for (key, theirs, ours) in self.committed.pairs() {
+            if self.ignored.contains(&key) {
+                continue;
+            }
+            let theirs = theirs.filter(is_live);
+            let ours = ours.filter(is_live);
             if theirs == ours {
                 equal += u64::from(ours.is_some());
                 continue;
@@ -208,34 +158,21 @@ impl KeyComparison {
         }
         // The keys of the source's open transactions are ignored. So the remaining keys are open
         // only in the mirror, which is harmless if an abort follows.
-        for (producer, values) in &mirror.open {
+        for (producer, transaction) in open_in_mirror {
             let is_aborted_later = self.later_markers.get(producer) == Some(&Marker::Abort);
-            let stray =
-                values.iter().filter(|(key, value)| is_compared(key) && value.offset >= start);
-            let first = stray.map(|(_, it)| it.offset).min().filter(|_| !is_aborted_later);
+            let stray = transaction
+                .iter()
+                .filter(|(key, digest)| !self.ignored.contains(*key) && digest.offset >= start);
+            let first = stray.map(|(_, digest)| digest.offset).min().filter(|_| !is_aborted_later);
             differences.extend(first.map(|offset| KeyDifference {
                 offset,
                 side: Side::Mirror,
                 is_open: true,
             }));
         }
-        differences.into_iter().min().map_or(Ok((equal, self.postponed)), Err)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use thalweg_foundation::invariants::panic_on_this_thread;
-
-    use super::*;
-
-    #[test]
-    #[should_panic(expected = "a pass keeps only its own keys")]
-    fn key_of_a_postponed_slice_is_a_violation() {
-        panic_on_this_thread();
-        let mut comparison = KeyComparison::new(Offset::new(1), KeySlice::default(), 4);
-        comparison.halve();
-        comparison.logs[0].committed.insert(1, Value { offset: Offset::ZERO, digest: 1 });
-        comparison.check_invariants().unwrap();
+        match differences.into_iter().min() {
+            Some(first) => Err(first),
+            None => Ok((equal, self.committed.postponed().to_vec())),
+        }
     }
 }

@@ -20,7 +20,7 @@ pub use freshness::Checked;
 pub use groups::{
     GroupCommit, GroupCommits, GroupKey, GroupRound, GroupStep, OurOffset, SourceOffset,
 };
-pub use keys::{KeyComparison, KeyDifference, KeySlice, Side};
+pub use keys::{KeyComparison, KeyDifference};
 pub use messages::{
     FetchId, MirrorState, SourceAnswer, SourceRequest, TargetAnswer, TargetRequest,
 };
@@ -28,3 +28,5 @@ pub use planner::{Copied, Planner, Progress, Resume};
 pub use promotion::{Obstacle, Promotion, PromotionStep, Readiness};
 pub(crate) use reading::is_ancient;
 pub use stop::Stop;
+
+pub use crate::compare::{KeySlice, Side};

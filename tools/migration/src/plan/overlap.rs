@@ -10,7 +10,7 @@ use thalweg_protocol::Offset;
 use thalweg_protocol::batch::Batch;
 
 use super::stop::Stop;
-use crate::compare::digests;
+use crate::compare::{Digest, stored_digests};
 
 /// The most records that are compared, so that thousands of partitions need little memory.
 const RECORDS_MAX: usize = 64;
@@ -35,8 +35,9 @@ pub(super) enum Agreement {
 impl Overlap {
     /// `None` if the batch has no record of the source.
     pub(super) fn of(batch: &Batch) -> Option<Self> {
-        let all = digests(batch);
-        let records = all[all.len().saturating_sub(RECORDS_MAX)..].to_vec();
+        let all = stored_digests(batch);
+        let last = &all[all.len().saturating_sub(RECORDS_MAX)..];
+        let records: Vec<_> = last.iter().map(|digest| (digest.offset, digest.hash)).collect();
         (!records.is_empty()).then_some(Self { records, has_match: false })
     }
 
@@ -51,7 +52,7 @@ impl Overlap {
 
     /// Compares the records that the source's batch has, too.
     pub(super) fn compare(&mut self, batch: &Batch) -> Result<(), Stop> {
-        for (offset, theirs) in digests(batch) {
+        for Digest { offset, hash: theirs, .. } in stored_digests(batch) {
             let Ok(index) = self.records.binary_search_by_key(&offset, |it| it.0) else { continue };
             if self.records[index].1 != theirs {
                 return Err(Stop::Differs { offset });
