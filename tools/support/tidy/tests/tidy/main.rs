@@ -34,6 +34,11 @@ fn packages_depend_one_way() {
 }
 
 #[test]
+fn product_depends_on_no_support_package() {
+    demand_none(&manifests::support_in_product(&workspace()));
+}
+
+#[test]
 fn packages_with_unsafe_code_repeat_the_workspace_lints() {
     demand_none(&manifests::repeated_lints(&workspace()));
 }

@@ -67,8 +67,9 @@ const ORDER: &[(&str, &[&str])] = &[
             "service",
         ],
     ),
-    ("tools/support/harness", &["protocol", "tls", "foundation", "storage"]),
-    ("tools/testing", &["sasl", "tls", "storage", "broker", "client", "harness"]),
+    ("tools/launcher", &["protocol", "tls"]),
+    ("tools/support/harness", &["protocol", "tls", "foundation", "storage", "launcher"]),
+    ("tools/testing", &["sasl", "tls", "storage", "broker", "client", "launcher", "harness"]),
     ("tools/registry-client", &["protocol", "tls", "download", "schema-formats", "client"]),
     ("tools/operations", &["protocol", "sasl", "tls", "base", "client", "schemas", "verdicts"]),
     (
@@ -86,6 +87,12 @@ const ORDER: &[(&str, &[&str])] = &[
         ],
     ),
     ("tools/web", &["protocol", "sasl", "tls", "client", "schemas", "operations"]),
+    ("tools/command", &["tls", "client", "launcher", "operations"]),
+    (
+        "tools/bench",
+        &["protocol", "tls", "foundation", "base", "client", "launcher", "operations", "command"],
+    ),
+    ("tools/demo", &["foundation", "client", "launcher", "schemas", "operations", "command"]),
     (
         "tools",
         &[
@@ -97,42 +104,94 @@ const ORDER: &[(&str, &[&str])] = &[
             "tiering",
             "broker",
             "client",
-            "test",
-            "harness",
+            "launcher",
             "schemas",
             "operations",
             "migration",
             "web",
             "verdicts",
+            "command",
+            "bench",
+            "demo",
         ],
     ),
 ];
 
-/// Finds dependencies that violate this order.
+/// The folder of the packages that serve only our own tests.
+const SUPPORT: &str = "tools/support/";
+
+/// Finds dependencies that violate this order, and shipped packages that have no place in it.
 pub(crate) fn package_order(root: &Path) -> Vec<String> {
-    let mut complaints = Vec::new();
+    let mut complaints = unordered(&manifest_of(root, "."));
     for (folder, allowed) in ORDER {
-        let manifest =
-            fs::read_to_string(root.join(folder).join("Cargo.toml")).expect("a manifest");
-        complaints.extend(forbidden(folder, &manifest, allowed));
+        complaints.extend(forbidden(folder, &manifest_of(root, folder), allowed));
     }
     complaints
 }
 
+fn unordered(workspace: &str) -> Vec<String> {
+    let lines = workspace.lines().skip_while(|line| *line != "members = [").skip(1);
+    let members = lines.map_while(|line| line.split('"').nth(1));
+    let shipped = members.filter(|folder| !folder.starts_with(SUPPORT) && *folder != "benches");
+    shipped
+        .filter(|folder| ORDER.iter().all(|(listed, _)| listed != folder))
+        .map(|folder| format!("{folder} has no place in the order of packages"))
+        .collect()
+}
+
 fn forbidden(name: &str, manifest: &str, allowed: &[&str]) -> Vec<String> {
-    let shipped = section(manifest, "[dependencies]");
-    let ours = shipped.keys().filter_map(|key| key.strip_prefix("thalweg-"));
-    ours.filter(|key| !allowed.contains(key))
+    own_dependencies(manifest)
+        .into_keys()
+        .filter(|key| !allowed.contains(&key.as_str()))
         .map(|key| format!("{name} depends on {key}, which is above it in the order"))
         .collect()
+}
+
+/// Finds shipped packages that depend on a package below `tools/support/`.
+pub(crate) fn support_in_product(root: &Path) -> Vec<String> {
+    let is_support = |name: &str| root.join(SUPPORT).join(name).is_dir();
+    let mut complaints = Vec::new();
+    for (folder, _) in ORDER.iter().filter(|(folder, _)| !folder.starts_with(SUPPORT)) {
+        complaints.extend(used_support(folder, &manifest_of(root, folder), is_support));
+    }
+    complaints
+}
+
+fn used_support(folder: &str, manifest: &str, is_support: impl Fn(&str) -> bool) -> Vec<String> {
+    let mut dependencies = own_dependencies(manifest);
+    // Only the feature `internal`, for our own tests, switches these dependencies on.
+    if folder == "tools/testing" {
+        dependencies.retain(|_, declaration| !declaration.contains("optional = true"));
+    }
+    dependencies
+        .into_keys()
+        .filter(|name| is_support(name))
+        .map(|name| format!("{folder} is shipped, but depends on {SUPPORT}{name}"))
+        .collect()
+}
+
+/// The declarations of our own packages that a build without tests needs on any platform, by their
+/// names without the prefix `thalweg-`.
+fn own_dependencies(manifest: &str) -> BTreeMap<String, String> {
+    let is_header = |line: &&str| {
+        line.starts_with('[') && line.ends_with("dependencies]") && !line.contains("dev-")
+    };
+    let headers = manifest.lines().filter(is_header);
+    headers
+        .flat_map(|header| section(manifest, header))
+        .filter_map(|(key, value)| Some((key.strip_prefix("thalweg-")?.to_owned(), value)))
+        .collect()
+}
+
+fn manifest_of(root: &Path, folder: &str) -> String {
+    fs::read_to_string(root.join(folder).join("Cargo.toml")).expect("a manifest")
 }
 
 /// Finds packages with unsafe code whose lints differ from the workspace's in more than
 /// `unsafe_code`.
 pub(crate) fn repeated_lints(root: &Path) -> Vec<String> {
-    let read = |file: &str| fs::read_to_string(root.join(file)).expect("a manifest");
-    let workspace = read("Cargo.toml");
-    let of = |folder| differences(&workspace, folder, &read(&format!("{folder}/Cargo.toml")));
+    let workspace = manifest_of(root, ".");
+    let of = |folder| differences(&workspace, folder, &manifest_of(root, folder));
     ["broker/storage", "benches"].into_iter().flat_map(of).collect()
 }
 
@@ -173,6 +232,27 @@ fn section(manifest: &str, header: &str) -> BTreeMap<String, String> {
 fn upward_dependency_is_found() {
     let manifest = "[dependencies]\nthalweg-broker.workspace = true\nbytes.workspace = true\n";
     assert_eq!(forbidden("client", manifest, &["protocol"]).len(), 1);
+}
+
+#[test]
+fn package_outside_the_order_is_found() {
+    let workspace = "members = [\n\"client\",\n\"tools/attic\",\n\"tools/support/tidy\",\n]\n";
+    assert_eq!(unordered(workspace), ["tools/attic has no place in the order of packages"]);
+}
+
+#[test]
+fn support_in_a_shipped_package_is_found() {
+    let count = |folder: &str, header: &str, declaration: &str| {
+        let manifest = format!("{header}\nthalweg-harness = {declaration}\n");
+        used_support(folder, &manifest, |name| name == "harness").len()
+    };
+    let always = "{ workspace = true }";
+    let optional = "{ workspace = true, optional = true }";
+    assert_eq!(count("tools", "[dependencies]", always), 1);
+    assert_eq!(count("tools", "[target.'cfg(unix)'.dependencies]", optional), 1);
+    assert_eq!(count("tools", "[dev-dependencies]", always), 0);
+    assert_eq!(count("tools/testing", "[dependencies]", always), 1);
+    assert_eq!(count("tools/testing", "[dependencies]", optional), 0);
 }
 
 #[test]
