@@ -20,11 +20,15 @@ fn cycles(files: &[Source]) -> BTreeSet<Files<'_>> {
     let imports = imports(files);
     let reached: BTreeMap<_, _> =
         imports.keys().map(|file| (*file, reachable(&imports, file))).collect();
-    let cycle_of = |(file, others): (&&str, &Files<'_>)| -> BTreeSet<_> {
-        let returning = reached.iter().filter(|(_, from_there)| from_there.contains(file));
-        returning.map(|(other, _)| *other).filter(|other| others.contains(other)).collect()
-    };
-    reached.iter().map(cycle_of).filter(|cycle| !is_one_module(cycle)).collect()
+    let mut cycles = BTreeSet::new();
+    for (file, others) in &reached {
+        let leads_back = |other: &&str| reached.get(*other).is_some_and(|back| back.contains(file));
+        let cycle: Files<'_> = others.iter().copied().filter(leads_back).collect();
+        if !is_one_module(&cycle) {
+            cycles.insert(cycle);
+        }
+    }
+    cycles
 }
 
 fn reachable<'a>(imports: &BTreeMap<&'a str, Files<'a>>, from: &'a str) -> Files<'a> {

@@ -41,10 +41,11 @@ fn forbidden_places() -> Vec<String> {
 
 /// Finds texts that name a registry host or a machine-specific path.
 pub(crate) fn places(files: &[Source]) -> Vec<String> {
+    let places = forbidden_places();
     let mut complaints = Vec::new();
     for file in files {
         for (number, line) in file.text.lines().enumerate() {
-            let named = forbidden_places().into_iter().find(|place| line.contains(place.as_str()));
+            let named = places.iter().find(|place| line.contains(place.as_str()));
             complaints
                 .extend(named.map(|place| format!("{}:{}: names {place}", file.path, number + 1)));
         }
