@@ -14,7 +14,7 @@ use thalweg_harness::member::Member;
 use thalweg_harness::{Broker, Ran, built, run, until_blocking};
 
 fn example(name: &str, broker: &Broker, arguments: &[&str]) -> Command {
-    let mut command = Command::new(built(&format!("examples/client-{name}")));
+    let mut command = Command::new(built(&format!("examples/{name}")));
     command.arg(&broker.address).args(arguments);
     command
 }
@@ -51,7 +51,7 @@ fn to_its_end(mut command: Command) -> Ran {
 fn workers_share_all_records_after_a_kill() {
     let (_folder, broker) = broker("6");
     publish(&broker, 0..300);
-    let start = || Member::spawn(&mut example("worker-pool", &broker, &["events", "pool"]));
+    let start = || Member::spawn(&mut example("worker_pool", &broker, &["events", "pool"]));
     let mut workers = [start(), start(), start()];
     let shares = |count: usize| {
         // The group does not exist before its first member has joined.
@@ -111,7 +111,7 @@ fn stored(file: &Path) -> Vec<String> {
 fn table_has_each_record_once_after_a_kill() {
     let (folder, broker) = broker("3");
     publish(&broker, 0..400);
-    let start = |file: &Path| example("exactly-once", &broker, &["events", file.to_str().unwrap()]);
+    let start = |file: &Path| example("exactly_once", &broker, &["events", file.to_str().unwrap()]);
     let in_the_middle = |turn: u32| {
         let file = folder.path().join(format!("results-{turn}.db"));
         let mut killed = Member::spawn(&mut start(&file));
@@ -156,7 +156,7 @@ fn transactions_copy_each_record_once_despite_kills() {
     let (_folder, mut broker) = broker("3");
     broker.run(&["topic", "create", "output", "--partitions", "2"]).good();
     let start = |broker: &Broker| {
-        Member::spawn(&mut example("copy-exactly-once", broker, &["events", "output", "copier"]))
+        Member::spawn(&mut example("copy_exactly_once", broker, &["events", "output", "copier"]))
     };
     let sorted = |broker: &Broker, topic: &str| {
         let read = broker.run(&["consume", topic]).good().stdout;
@@ -206,7 +206,7 @@ fn replay_reads_requested_time_and_changes_no_group() {
 
     let from = DAY.start.to_string();
     let until = DAY.end.to_string();
-    let told = to_its_end(example("replay-yesterday", &broker, &["events", &from, &until])).stdout;
+    let told = to_its_end(example("replay_yesterday", &broker, &["events", &from, &until])).stdout;
     let told: BTreeSet<&str> = told.lines().collect();
     let read = broker.run(&["consume", "events", "--format", "%T %p/%o %v"]).good().stdout;
     let timed = read.lines().map(|line| line.split_once(' ').unwrap());
@@ -223,7 +223,7 @@ fn front_page_example_works() {
     let broker = Broker::start(&folder.path().join("data"));
     // In the second run, the topic already exists.
     for run in 0..2 {
-        let told = to_its_end(example("front-page", &broker, &[])).stdout;
+        let told = to_its_end(example("front_page", &broker, &[])).stdout;
         let lines: Vec<&str> = told.lines().collect();
         let stored = format!(" offset {run}");
         assert!(lines[0].starts_with("partition ") && lines[0].ends_with(&stored), "{lines:?}");

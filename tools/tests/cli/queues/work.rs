@@ -209,7 +209,7 @@ fn signals_end_a_worker_whose_broker_is_frozen() {
 #[ignore = "slow: runs real processes"]
 fn example_worker_outlasts_its_broker() {
     let (_folder, mut broker) = started("--ordered --lock 2s --backoff 0", "a:1\na:2\n");
-    let mut example = Command::new(built("examples/client-queue-worker"));
+    let mut example = Command::new(built("examples/queue_worker"));
     let mut worker = Member::spawn(example.args([&broker.address, "mail"]));
     await_lag(&broker, 0);
     broker.kill();
