@@ -13,7 +13,7 @@ pub mod queues;
 pub mod replication;
 pub mod tiering;
 
-pub use ::thalweg_auth as auth;
+use thalweg_auth as auth;
 use thalweg_base::{self as base, config, log_rate_limiter, transport};
 use thalweg_cluster as cluster;
 use thalweg_metrics as metrics;

@@ -10,7 +10,7 @@
 //!   the transaction's coordinator.
 //!
 //! On a busy broker, small requests are also *paced*: their sync and replication wait in a
-//! `Gathering` for a common [round](crate::api::pacing).
+//! `Gathering` for a common round (see `api/pacing/`).
 
 mod audit;
 mod commits;
