@@ -163,7 +163,7 @@ impl Copier {
         let mut inventory = self.topics.lock().await.inventory.clone();
         let run = async || run_audit(admin, source, &inventory, &options.scope).await.complete();
         let audit = patiently(run).await?;
-        audit.findings.clone_into(&mut figures.findings.locked());
+        *figures.findings.locked() = audit.findings();
         if (options.scope.follows_copiers() || options.scope.stored.is_empty())
             && let Err(failure) =
                 audit.store(admin, source.cluster_id(), &mut inventory.state).await

@@ -17,6 +17,7 @@ mod audit;
 mod compare;
 mod context;
 mod copier;
+mod findings;
 mod inventory;
 mod metrics;
 mod mirrors;
@@ -33,6 +34,8 @@ mod rounds;
 mod rules;
 mod settings;
 pub mod source;
+#[cfg(test)]
+mod tests;
 mod verify;
 mod way_back;
 
@@ -41,7 +44,9 @@ pub use metrics::METRICS;
 pub use notes::Notes;
 pub use options::{Choice, CopyOptions, NamePattern, Scope};
 pub use preview::{Preview, TopicPreview, preview};
-pub use promote::{PromoteOptions, Promoted, Wanted, choose_mirrors, fail_over, promote};
+pub use promote::{
+    PromoteOptions, Promoted, Wanted, choose_mirrors, fail_over, failover_risks, promote,
+};
 pub use promotions::forget_promotions;
 pub use rescue::{RescueOptions, Rescued, RescuedRange, rescue};
 pub use verify::{Verified, VerifyProgress, verify};

@@ -264,17 +264,6 @@ impl Head {
     }
 }
 
-/// The warning if a mirror begins at a higher offset than its source. No copier goes back for those
-/// records. Read the mirror's log start first, because it follows the source's.
-pub(crate) fn missing_beginning(mirror_start: Offset, source_start: Offset) -> Option<String> {
-    (source_start < mirror_start).then(|| {
-        format!(
-            "the records from offset {source_start} to {} are deleted here, but not in the source",
-            mirror_start.plus(-1)
-        )
-    })
-}
-
 pub(crate) fn partition(index: usize) -> PartitionIndex {
     PartitionIndex::new(i32::try_from(index).unwrap_or(i32::MAX))
 }

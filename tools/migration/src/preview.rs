@@ -239,7 +239,7 @@ impl Planning<'_> {
         let audit =
             run_audit(self.admin, self.source, &planned, &self.options.scope).await.complete()?;
         let adds_access = adds_access(inventory, self.options);
-        for finding in audit.findings {
+        for finding in audit.findings() {
             // The table has the reasons of those topics, and the start adds those ACLs.
             let is_planned = finding.subject == Subject::Topic
                 || (finding.subject == Subject::Acl && adds_access);

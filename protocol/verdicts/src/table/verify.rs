@@ -1,5 +1,242 @@
-//! The codes of `thalweg migrate verify`.
+//! The codes of `thalweg migrate verify`. The first part has those of the audit, which
+//! `migrate status` and `migrate promote` show, too.
+//!
+//! A refusal is a difference between the clusters. Its option leaves the subject out.
 
 use crate::code::codes;
 
-codes! {}
+const GROUP_REMEDY: &str = "; to take the source's offsets, stop it here and run `thalweg group \
+    delete-offsets`; to keep its offsets, add --exclude-group";
+
+const OFFSETS_FOLLOW: &str = "; repeat this after `migrate --once`, or while the copier runs: it \
+    writes offsets after the records, and waits up to a minute for an open transaction";
+
+codes! {
+    /// No copier has created the mirror of a selected topic.
+    NO_MIRROR = "no-mirror", Lost, RefuseWithout("--exclude"),
+        "topic {topic} has no mirror",
+        "; the copier creates it or says why not, and --exclude leaves it out";
+    /// Another topic has the name here.
+    NAME_TAKEN = "name-taken", Lost, RefuseWithout("--exclude"),
+        "topic {topic} is not copied: {cause}", "";
+    /// The records have expired in the source, or were deleted there. Nothing brings them back.
+    SKIPPED_OFFSETS = "skipped-offsets", Lost, Warn,
+        "topic {topic}: the source has deleted {offsets} before they were copied", "";
+    /// The records flow in the other direction, as in a fail-back.
+    WRONG_DIRECTION = "wrong-direction", Proven, Warn,
+        "topic {topic}: the source's topic is a mirror of this cluster",
+        "; stop the copiers of this direction, and exchange --from and --broker";
+    /// A deleted topic does not return by itself. After a rehearsal, forget its promotion.
+    DELETED_AFTER_PROMOTION = "deleted-after-promotion", Lost, Warn,
+        "topic {topic} was promoted, and then deleted here",
+        "; after `thalweg migrate forget {topic}` it is copied again";
+    /// Names that begin with `__`, `_confluent` or `_redpanda` usually belong to the source itself.
+    RESERVED_NAME = "reserved-name", Lost, Warn,
+        "topic {topic} is not copied because of its prefix",
+        "; if it has the state of an application, as for ksqlDB, name it with --topic, and \
+         otherwise with --exclude";
+    /// These topics are neither selected nor excluded. Copy them if you need them.
+    UNNAMED_TOPICS = "unnamed-topics", Lost, Warn,
+        "no copier's --topic names {count} of the source: {names}", "";
+    /// MirrorMaker appends to the source's topic, so a forgotten producer cannot be found.
+    GOING_BACK = "going-back", Unknown, Warn,
+        "topic {topic} is going back to the source, so its new records there are not looked at", "";
+    /// A producer has written to the source since the last copy.
+    RECORDS_LEFT = "records-left", Lost, RefuseWithout("--exclude"),
+        "topic {topic} is promoted, but the source has records that were not copied: {ranges}",
+        "; stop the producer that still writes there, and run `thalweg migrate rescue {topic}`, \
+         unless MirrorMaker has brought them from here";
+    /// A producer still writes to a topic that only the source has.
+    RECORDS_OF_DELETED_TOPIC = "records-of-deleted-topic", Lost, RefuseWithout("--exclude"),
+        "the source has new records in topic {topic}, which was promoted and then deleted here",
+        "; copy it again after `thalweg migrate forget {topic}`, or add --exclude";
+    /// The source's topic is not the topic from which the records were copied.
+    SOURCE_REPLACED = "source-replaced", Unknown, RefuseWithout("--exclude"),
+        "topic {topic} is promoted, but {doubt}",
+        "; check the direction of --from and --broker, and compare the records with \
+         `thalweg consume`";
+    /// A cluster leaves out the topics and groups that a user may not describe, without an error.
+    HIDDEN = "hidden", Unknown, Warn,
+        "the {cluster}'s user {causes}; hidden topics, schemas, groups and queues are neither \
+         copied nor compared, so records may be lost or processed twice",
+        "; use an admin's {login}";
+    /// The source refuses to tell a group's offsets.
+    GROUP_UNREAD = "group-unread", Unknown, RefuseWithout("--exclude-group"),
+        "group {group} is not copied: {cause}", "";
+    /// The group has committed here, and is behind the source or has continued there.
+    GROUP_IN_BOTH = "group-in-both", Lost, RefuseWithout("--exclude-group"),
+        "group {group} has run in both clusters, so it would repeat or skip records: {offsets}",
+        GROUP_REMEDY;
+    /// The group's first commit here may not have followed a copy.
+    GROUP_WITHOUT_COPY = "group-without-copy", Unknown, RefuseWithout("--exclude-group"),
+        "group {group} has its own commit here in partition {partition} of topic {topic}, and no \
+         copy of the source's offset, which is {offset}, is recorded: either the group began here \
+         without that offset, and would repeat or skip records, or its copier lacked the rights to \
+         record the copy in topic {state_topic}",
+        GROUP_REMEDY;
+    /// A rehearsal after the group's last commit in the source leaves the same offsets as a move.
+    /// Only you can tell them apart.
+    GROUP_AHEAD = "group-ahead", Unknown, Warn,
+        "group {group} is further here than in the source, which is right if it has moved; after a \
+         rehearsal it skips the rehearsed records, as in partition {partition} of topic {topic} \
+         from offset {offset} on",
+        ": stop it, and run `thalweg group delete-offsets` for a new copy, or in a promoted topic \
+         `thalweg group reset` to the source's offsets";
+    /// The offsets were deleted in the source, have expired there, or are hidden.
+    OFFSETS_UNLISTED = "offsets-unlisted", Unknown, Warn,
+        "group {group} has copied offsets in topic {topic} that the source no longer lists",
+        "; it continues at them here, unless you run `thalweg group delete-offsets`";
+    /// The group would repeat records here. Move it with `thalweg group reset`, or stop it.
+    GROUP_BEHIND = "group-behind", Lost, Warn,
+        "group {group} is not copied in a promoted topic, and is further in the source: {offsets}",
+        "";
+    /// The group cannot move here as a whole.
+    GROUP_WITHOUT_MIRROR = "group-without-mirror", Lost, Warn,
+        "group {group} has offsets in topic {topic}, which has no mirror", "";
+    /// The source withholds a queue's state in a topic that is a mirror here.
+    QUEUE_WITHHELD = "queue-withheld", Unknown, RefuseWithout("--exclude-group"),
+        "queue {group} is not compared: the source has not yet checked it against the log of \
+         {topic}:{partition}",
+        "; try again";
+    /// The source withholds a queue's state in a topic that is no mirror here.
+    QUEUE_WITHHELD_ELSEWHERE = "queue-withheld-elsewhere", Unknown, Warn,
+        QUEUE_WITHHELD.sentence, QUEUE_WITHHELD.remedy;
+    /// The retry of an earlier job leaves no trace in a queue's offsets. Stop the source's workers
+    /// before you start those here.
+    JOBS_IN_BOTH = "jobs-in-both", Unknown, Warn,
+        "queue {group} has unfinished jobs of topic {topic} in both clusters; jobs that a worker \
+         has finished in the source since their copy run again here",
+        "";
+    /// The queue's start offset is lower here, in a promoted topic.
+    JOBS_FINISHED_THERE = "jobs-finished-there", Unknown, Warn,
+        "queue {group} has unfinished jobs that are finished in the source; unless they were \
+         redriven here, they run twice: {offsets}",
+        "";
+    /// A letter that the source has redriven after the last copy stays a dead letter here. Redrive
+    /// only the other letters.
+    LETTERS_REDRIVEN_THERE = "letters-redriven-there", Unknown, Warn,
+        "queue {group} has dead letters that may have been redriven in the source since their \
+         copy; a redrive here would run those jobs again",
+        "";
+    /// The source's user needs the right `DescribeConfigs` on the group.
+    QUEUE_SETTINGS_DENIED = "queue-settings-denied", Unknown, RefuseWithout("--exclude-group"),
+        "the settings of queue {group} are not copied, so it may run here without its key order, \
+         pause and dead letters: {cause}",
+        "";
+    /// The source cannot tell a queue's settings. Set them here.
+    QUEUE_SETTINGS_UNREAD = "queue-settings-unread", Unknown, Warn,
+        QUEUE_SETTINGS_DENIED.sentence, "";
+    /// This release lacks a setting of the source's queue.
+    QUEUE_SETTING_UNKNOWN = "queue-setting-unknown", Lost, Warn,
+        "queue {group}: its setting {setting} is unknown here", "";
+    /// A queue that has run here keeps its own settings, and so does a pause that you set here. A
+    /// failover knows only the copier's last comparison. Correct the settings before you start the
+    /// workers.
+    QUEUE_SETTING_KEPT = "queue-setting-kept", Lost, Warn,
+        "queue {group}: {setting} is {there} in the source, but stays {here} here", "";
+    /// No copier has copied the change yet.
+    QUEUE_SETTING_PENDING = "queue-setting-pending", Lost, RefuseWithout("--exclude-group"),
+        "queue {group}: {setting} is {there} in the source, and {here} in the target",
+        "; the copier copies it or says why not";
+    /// The target refuses to tell a queue's settings.
+    QUEUE_SETTINGS_HIDDEN = "queue-settings-hidden", Unknown, RefuseWithout("--exclude-group"),
+        "{cause}", "";
+    /// The source hides its ACLs, has ACLs that cannot be stored here, or the target is open.
+    ACLS_UNCOMPARED = "acls-uncompared", Unknown, Warn, "{cause}", "";
+    /// Add the ACL here. Before the first promotion, `--follow-access` does that.
+    ACL_MISSING = "acl-missing", Lost, RefuseWithout("--skip"),
+        "the target lacks the ACL: {acl}", "";
+    /// After the first promotion, this counts only for a right that opens a mirror.
+    ACL_REVOKED = "acl-revoked", Lost, RefuseWithout("--skip"),
+        "the source has revoked an ACL that the target still has: {acl}", "; remove it here, too";
+    /// A denial on a promoted topic usually keeps forgotten clients away from the source.
+    DENIAL_ONLY_THERE = "denial-only-there", Unknown, Warn,
+        "only the source has the denial: {acl}",
+        "; add it here, unless it only keeps clients away from the source";
+    /// Remove the ACL, unless it is intended.
+    ACL_ONLY_HERE = "acl-only-here", Proven, Warn, "only the target has the {kind}: {acl}", "";
+
+    /// The source has deleted the topic, or hides it.
+    TOPIC_GONE = "topic-gone", Unknown, RefuseWithout("--exclude"),
+        "topic {topic}: the source no longer lists it", "";
+    /// The mirror has the records of an earlier topic. Promote it with `--force`, or delete it.
+    TOPIC_RECREATED = "topic-recreated", Lost, RefuseWithout("--exclude"),
+        "topic {topic}: the source's topic was deleted and created again", "";
+    /// A running copier adds the source's new partitions.
+    PARTITIONS_DIFFER = "partitions-differ", Lost, RefuseWithout("--exclude"),
+        "topic {topic}: the source has {there} partitions, and the mirror {here}", "";
+    /// A running copier copies the setting, unless `--config` sets it.
+    SETTING_DIFFERS = "setting-differs", Lost, RefuseWithout("--exclude"),
+        "topic {topic}: {setting} is {there} in the source, and {here} in the mirror", "";
+    /// A topic has settings that are unknown here, or that need the schemas of the source.
+    SETTINGS_NOT_COPIED = "settings-not-copied", Lost, Warn, "{omission}", "";
+    /// The mirror keeps its whole history on the disks.
+    TIERED_ONLY_THERE = "tiered-only-there", Proven, Warn,
+        "topic {topic} is tiered only in the source", "";
+    /// The source has lost records that were copied, as in an unclean election.
+    MIRROR_LONGER = "mirror-longer", Lost, RefuseWithout("--exclude"),
+        "topic {topic}, partition {partition}: the source ends at offset {first}, and the mirror \
+         at {end}",
+        "";
+    /// The source has replaced a record that was copied. Delete the mirror to copy it again.
+    RECORD_DIFFERS = "record-differs", Lost, RefuseWithout("--exclude"),
+        "topic {topic}, partition {partition}: the records at offset {first} differ", "";
+    /// The mirror has a gap, although it is not compacted. Delete the mirror to copy it again.
+    RECORD_MISSING = "record-missing", Lost, RefuseWithout("--exclude"),
+        "topic {topic}, partition {partition}: the mirror lacks the record at offset {first}", "";
+    /// A key of a compacted topic has another last value in the mirror. The message names the key.
+    KEY_DIFFERS = "key-differs", Lost, RefuseWithout("--exclude"),
+        "topic {topic}, partition {partition}: {difference}", "";
+    /// The source has lost the end of a promoted topic, and was written again.
+    DIVERGED = "diverged", Lost, RefuseWithout("--exclude"),
+        "topic {topic}, partition {partition}: from offset {first} on, the source has other \
+         records than those that were copied",
+        "; run `thalweg migrate rescue {topic}`";
+    /// The same, but a rescue has already appended the source's later records.
+    DIVERGED_BEFORE_RESCUE = "diverged-before-rescue", Lost, RefuseWithout("--exclude"),
+        DIVERGED.sentence, "; a rescue has passed them, so save them with `thalweg consume`";
+    /// A promoted topic has deleted its copied records, or they cannot be read.
+    COPIES_UNCOMPARED = "copies-uncompared", Unknown, Warn,
+        "topic {topic}, partition {partition}: the copied records were not compared, so the source \
+         may have other records at their offsets: {cause}",
+        "";
+    /// If the source commits the transaction, `migrate rescue` brings its records.
+    TRANSACTION_OPEN_THERE = "transaction-open-there", Unknown, Warn,
+        "topic {topic}, partition {partition}: a transaction that the failover has aborted is \
+         still open in the source",
+        "; repeat this once it has ended";
+    /// Each cluster removes the records of a promoted topic by its own retention and compaction.
+    PROMOTED = "promoted", Proven, Warn,
+        "topic {topic} is promoted, so at most the end of its copy is compared", "";
+    /// Each cluster has its own registry, and one of them cannot be read.
+    SCHEMAS_UNCOMPARED = "schemas-uncompared", Unknown, Warn,
+        "not compared: the schemas: {cause}", "";
+    /// Each cluster has its own registry, and they use the same ids for different schemas.
+    SCHEMA_IDS_CLASH = "schema-ids-clash", Lost, Warn,
+        "copied records with these ids are misread with other schemas here: {ids}", "";
+    /// The group has not been copied yet.
+    GROUP_MISSING = "group-missing", Lost, RefuseWithout("--exclude-group"),
+        "group {group} has no offsets in the target", OFFSETS_FOLLOW;
+    /// One cluster has a queue, and the other a consumer group of that name.
+    GROUP_KIND_DIFFERS = "group-kind-differs", Lost, RefuseWithout("--exclude-group"),
+        "group {group} is a queue in only one cluster", "; delete it here to get a new copy";
+    /// The offset, its commit metadata or the state of a queue's jobs has not been copied yet.
+    COMMIT_DIFFERS = "commit-differs", Lost, RefuseWithout("--exclude-group"),
+        "group {group}, topic {topic}, partition {partition}: {difference}", OFFSETS_FOLLOW;
+    /// Only a group that is idle in both clusters, and lies wholly in the compared topics, can
+    /// count as equal.
+    GROUPS_UNCOMPARED = "groups-uncompared", Unknown, Warn,
+        "not compared: {count} {reason}: {subjects}", "";
+    /// The options leave out topics, groups or ACLs.
+    LEFT_OUT = "left-out", Unknown, Warn, "not compared: {things}", "";
+    /// Every successful run ends with this note.
+    NEVER_COMPARED = "never-compared", Proven, Warn,
+        "never compared: users, quotas, settings of consumer groups, topic settings that are not \
+         copied, and records, topics and groups that only the target has",
+        "";
+    /// Records that you delete in a mirror stay missing. Delete the mirror to copy them again.
+    DELETED_HERE = "deleted-here", Lost, Warn,
+        "topic {topic}, partition {partition}: the records from offset {first} to {last} are \
+         deleted here, but not in the source",
+        "";
+}

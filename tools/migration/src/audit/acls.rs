@@ -1,60 +1,86 @@
 //! The part of an audit that finds the ACLs that the target lacks, and the rights that only the
-//! target has. A *difference* needs the operator's action; a *remark* only informs.
+//! target has.
 //!
-//! A denial at the source on a promoted topic is a remark. A copied ACL that the source has
-//! revoked is a difference. From the first promotion on it is only a remark, unless it allows an
-//! operation other than `Write` on a topic that is still a mirror.
+//! A denial at the source on a promoted topic is no difference. A copied ACL that the source has
+//! revoked is a difference. From the first promotion on it is none, unless it allows an operation
+//! other than `Write` on a topic that is still a mirror.
+
+use std::collections::BTreeSet;
 
 use thalweg_client::access::{Acl, Operation, Permission, ResourceKind};
 use thalweg_operations::Failure;
-use thalweg_operations::migration::{Finding, Subject};
+use thalweg_verdicts::table::verify;
+use thalweg_verdicts::{Code, Finding, Subject, Verdict};
 
 use super::result::{Audit, Clusters};
 use crate::inventory::Action;
 use crate::rules::{CopiedRule, Rules, acl_name, opened};
 
+#[derive(Default)]
+pub(super) struct AclFacts {
+    /// The reasons for which ACLs are left out.
+    pub(super) omissions: Vec<String>,
+    pub(super) theirs: BTreeSet<Acl>,
+    pub(super) ours: BTreeSet<Acl>,
+    /// The target's ACLs that it has from the source.
+    pub(super) copied: BTreeSet<Acl>,
+    pub(super) actions: Vec<(String, Action)>,
+    /// From the first promotion on, the operator takes rights away at the source.
+    pub(super) has_promoted: bool,
+}
+
 pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Result<(), Failure> {
     let Clusters { admin, source, inventory, scope } = clusters;
     let mut scope = (*scope).clone();
     scope.own.skips_quotas = true;
-    let mut warnings = Vec::new();
-    let theirs = Rules::of_source(source, &scope, &mut warnings).await?;
-    let ours = Rules::of_target(admin, &theirs, &mut warnings).await?.and_then(|rules| rules.acls);
-    let remarks = warnings.into_iter().map(|message| Finding::remark(Subject::Acl, "", message));
-    audit.findings.extend(remarks);
-    let Some((theirs, ours)) = theirs.acls.zip(ours) else { return Ok(()) };
-    let actions = inventory.audited(&scope);
-    for acl in theirs.difference(&ours) {
-        if guards_promoted_topic(acl, &actions) {
-            let message = format!(
-                "only the source has the denial: {acl}; add it here, unless it only keeps clients \
-                 away from the source"
-            );
-            audit.findings.push(Finding::remark(Subject::Acl, &acl.user, message));
-            continue;
-        }
-        let message = format!("the target lacks the ACL: {acl}");
-        audit.findings.push(Finding::difference(Subject::Acl, &acl.user, message));
+    let mut facts = AclFacts::default();
+    let theirs = Rules::of_source(source, &scope, &mut facts.omissions).await?;
+    let ours = Rules::of_target(admin, &theirs, &mut facts.omissions).await?;
+    if let Some((theirs, ours)) = theirs.acls.zip(ours.and_then(|rules| rules.acls)) {
+        let is_copied = |acl: &&Acl| {
+            inventory.state.get::<CopiedRule>(source.cluster_id(), &acl_name(acl)).is_some()
+        };
+        facts.copied.extend(ours.difference(&theirs).filter(is_copied).cloned());
+        audit.equal_acls = theirs.intersection(&ours).count();
+        facts.theirs = theirs;
+        facts.ours = ours;
+        facts.actions = inventory.audited(&scope);
+        facts.has_promoted = inventory.has_promoted(&scope);
     }
-    // From the first promotion on, the operator takes rights away at the source.
-    let has_promoted = inventory.has_promoted(&scope);
-    for acl in ours.difference(&theirs) {
-        let is_copied =
-            inventory.state.get::<CopiedRule>(source.cluster_id(), &acl_name(acl)).is_some();
-        let opens_mirror = opened(acl, &actions).any(|action| matches!(action, Action::Follow(_)));
-        if is_copied && (!has_promoted || opens_mirror) {
-            let message = format!(
-                "the source has revoked an ACL that the target still has: {acl}; remove it here, too"
-            );
-            audit.findings.push(Finding::difference(Subject::Acl, &acl.user, message));
-        } else if is_copied || acl.permission == Permission::Allow {
-            let noun = if acl.permission == Permission::Allow { "right" } else { "denial" };
-            let message = format!("only the target has the {noun}: {acl}");
-            audit.findings.push(Finding::remark(Subject::Acl, &acl.user, message));
-        }
-    }
-    audit.equal_acls = theirs.intersection(&ours).count();
+    audit.verdict.extend(facts.judge());
     Ok(())
+}
+
+impl AclFacts {
+    pub(super) fn judge(&self) -> Verdict {
+        let mut verdict = Verdict::default();
+        for cause in &self.omissions {
+            let subject = Subject::Other(String::new());
+            verdict.add(Finding::new(verify::ACLS_UNCOMPARED, subject).with("cause", cause));
+        }
+        for acl in self.theirs.difference(&self.ours) {
+            let is_guard = guards_promoted_topic(acl, &self.actions);
+            let code = if is_guard { verify::DENIAL_ONLY_THERE } else { verify::ACL_MISSING };
+            verdict.add(about_acl(code, acl));
+        }
+        for acl in self.ours.difference(&self.theirs) {
+            let is_copied = self.copied.contains(acl);
+            let is_right = acl.permission == Permission::Allow;
+            let opens_mirror =
+                opened(acl, &self.actions).any(|action| matches!(action, Action::Follow(_)));
+            if is_copied && (!self.has_promoted || opens_mirror) {
+                verdict.add(about_acl(verify::ACL_REVOKED, acl));
+            } else if is_copied || is_right {
+                let kind = if is_right { "right" } else { "denial" };
+                verdict.add(about_acl(verify::ACL_ONLY_HERE, acl).with("kind", kind));
+            }
+        }
+        verdict
+    }
+}
+
+fn about_acl(code: &'static Code, acl: &Acl) -> Finding {
+    Finding::new(code, Subject::Other(acl.user.clone())).with("acl", acl)
 }
 
 /// Whether the ACL may just keep forgotten clients away from the source. A mirror takes no writes,

@@ -20,7 +20,7 @@ pub(crate) fn run_audit<'a>(
     Box::pin(async move {
         let mut audit = run_periodic_audit(admin, source, inventory, scope).await;
         match rights::hidden_in_target(admin, Some(scope)).await {
-            Ok(found) => audit.findings.extend(found),
+            Ok(found) => audit.verdict.extend(found),
             Err(failure) => audit.failure = audit.failure.take().or(Some(failure)),
         }
         audit
@@ -36,15 +36,14 @@ pub(crate) fn run_periodic_audit<'a>(
 ) -> BoxFuture<'a, Audit> {
     Box::pin(async move {
         let clusters = Clusters { admin, source, inventory, scope };
-        let mut audit = Audit { findings: topics::uncopied(inventory, scope), ..Audit::default() };
+        let mut audit = Audit { verdict: topics::uncopied(inventory, scope), ..Audit::default() };
         let results = [
             topics::find_records_left(&clusters, &mut audit).await,
-            rights::hidden_in_source(source, Some(scope)).await.map(|it| audit.findings.extend(it)),
+            rights::hidden_in_source(source, Some(scope)).await.map(|it| audit.verdict.extend(it)),
             groups::compare(&clusters, &mut audit).await,
             acls::compare(&clusters, &mut audit).await,
         ];
         audit.failure = results.into_iter().find_map(Result::err);
-        audit.findings.sort_by_key(|finding| !finding.is_difference);
         audit
     })
 }

@@ -4,10 +4,6 @@ use thalweg_client::{DescribedGroup, DescribedOffset, Offset};
 
 use crate::source::GroupOffset;
 
-/// The advice for a group that has run in both clusters.
-pub(super) const REMEDY: &str = "to take the source's offsets, stop it here and run `thalweg group \
-    delete-offsets`; to keep its offsets, add --exclude-group";
-
 /// The target's commit in the partition of an offset of the source.
 pub(crate) fn commit_in<'a>(
     ours: &'a DescribedGroup,

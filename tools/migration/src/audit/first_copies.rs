@@ -8,12 +8,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use thalweg_client::{DescribedGroup, LeaderEpoch, QueueEntries};
-use thalweg_operations::migration::{Change, Entry, Finding, MigrationState, STATE_TOPIC, Subject};
+use thalweg_client::{DescribedGroup, LeaderEpoch};
+use thalweg_operations::migration::{Change, Entry, MigrationState, STATE_TOPIC};
 use thalweg_protocol::TopicPartition;
+use thalweg_verdicts::Finding;
+use thalweg_verdicts::table::verify;
 
-use super::commits::{REMEDY, commit_in};
-use super::queues::Reaches;
+use super::commits::commit_in;
+use super::queues::{Jobs, Reaches};
+use crate::findings::about_group;
 use crate::inventory::Action;
 use crate::plan::GroupCommit;
 use crate::source::{GroupOffset, GroupOffsets};
@@ -81,7 +84,7 @@ impl<'a> FirstCopies<'a> {
         &mut self,
         ours: &DescribedGroup,
         theirs: &GroupOffsets,
-        exported: &[QueueEntries],
+        exported: &[Jobs],
     ) -> Option<Finding> {
         let name = &ours.group;
         let mut copied: CopiedPartitions = self.state.get(self.source, name).unwrap_or_default();
@@ -105,13 +108,11 @@ impl<'a> FirstCopies<'a> {
             self.changes.push(Change::set(self.source, name, &copied));
         }
         let GroupOffset { topic, partition, offset, .. } = uncopied?;
-        let message = format!(
-            "group {name} has its own commit here in partition {partition} of topic {topic}, and \
-             no copy of the source's offset, which is {offset}, is recorded: either the group \
-             began here without that offset, and would repeat or skip records, or its copier \
-             lacked the rights to record the copy in topic {STATE_TOPIC}; {REMEDY}"
-        );
-        Some(Finding::difference(Subject::Group, name, message))
+        let finding = about_group(verify::GROUP_WITHOUT_COPY, name)
+            .with("topic", topic)
+            .with("partition", partition)
+            .with("offset", offset);
+        Some(finding.with("state_topic", STATE_TOPIC))
     }
 
     /// The changes to store once all groups are judged.

@@ -6,14 +6,46 @@
 
 use bytes::Bytes;
 use thalweg_base::config::{GroupSettings, QUEUE_PAUSED};
-use thalweg_client::{Admin, DescribedGroup, GroupSetting, LeaderEpoch, Offset, QueueEntries};
+use thalweg_client::{
+    Admin, DescribedGroup, LeaderEpoch, Offset, PartitionIndex, QueueEntries, TopicId,
+};
 use thalweg_operations::Failure;
-use thalweg_operations::migration::{CopiedPause, Finding, MigrationState, Subject};
+use thalweg_operations::migration::{CopiedPause, MigrationState};
 use thalweg_queues::ExportSummary;
+use thalweg_verdicts::Finding;
+use thalweg_verdicts::table::verify;
 
 use super::result::{Audit, Clusters};
+use crate::findings::about_group;
 use crate::inventory::{Inventory, of_source};
 use crate::source::{Group, GroupOffset, GroupOffsets, Setting, SourceError, SourceErrorKind};
+
+/// The state of a queue in one partition of the target.
+#[derive(Clone, Debug)]
+pub(crate) struct Jobs {
+    pub(crate) topic: TopicId,
+    pub(crate) partition: PartitionIndex,
+    pub(crate) start: Offset,
+    /// `None` if the user may not read the topic, or the entries are too large.
+    pub(crate) entries: Option<Bytes>,
+    /// `None` if the entries are missing, or have the format of another release.
+    pub(crate) reach: Option<Offset>,
+    pub(crate) has_dead_jobs: bool,
+}
+
+impl From<QueueEntries> for Jobs {
+    fn from(exported: QueueEntries) -> Self {
+        let QueueEntries { topic, partition, start, entries, .. } = exported;
+        Self {
+            topic,
+            partition,
+            start,
+            reach: entries.as_ref().and_then(|entries| reach(start, entries)),
+            has_dead_jobs: entries.as_ref().is_some_and(|entries| dead_jobs(entries) > 0),
+            entries,
+        }
+    }
+}
 
 /// The reach of a queue in one partition, in both clusters.
 #[derive(Clone, Copy)]
@@ -27,14 +59,14 @@ impl Reaches {
     pub(super) fn of(
         theirs: &GroupOffset,
         group: &DescribedGroup,
-        exported: &[QueueEntries],
+        exported: &[Jobs],
     ) -> Option<Self> {
         let their_reach = reach(theirs.offset, theirs.entries.as_ref()?)?;
         let topic = group.offsets.iter().find(|it| it.name == theirs.topic)?.topic;
         let ours = exported
             .iter()
             .find(|ours| ours.topic == topic && ours.partition == theirs.partition)?;
-        Some(Self { theirs: their_reach, ours: reach(ours.start, ours.entries.as_ref()?)? })
+        Some(Self { theirs: their_reach, ours: ours.reach? })
     }
 }
 
@@ -59,29 +91,28 @@ fn dead_jobs(entries: &Bytes) -> u64 {
     ExportSummary::of_export(entries).map_or(0, |it| it.dead_jobs)
 }
 
-/// The remark about dead jobs in a promoted topic, unless the source has the same entries. A
+/// The finding about dead jobs in a promoted topic, unless the source has the same entries. A
 /// finished redrive moves neither the start offset nor the reach.
 pub(super) fn doubt_letters(
     inventory: &Inventory,
     queue: &str,
     theirs: &GroupOffsets,
-    exported: &[QueueEntries],
+    exported: &[Jobs],
 ) -> Option<Finding> {
     let is_doubtful = |there: &GroupOffset| {
         let id = inventory.targets.get(&there.topic).map(|(id, _)| *id);
         let ours = exported
             .iter()
             .find(|here| Some(here.topic) == id && here.partition == there.partition);
-        let differing = ours.filter(|it| it.entries != there.entries);
-        differing.and_then(|it| it.entries.as_ref()).is_some_and(|entries| dead_jobs(entries) > 0)
+        ours.is_some_and(|ours| ours.has_dead_jobs && ours.entries != there.entries)
             && inventory.has_promoted_topic(&there.topic)
             && !inventory.mirrors_target(&there.topic)
     };
-    let message = format!(
-        "queue {queue} has dead letters that may have been redriven in the source since their \
-         copy; a redrive here would run those jobs again"
-    );
-    theirs.offsets.iter().any(is_doubtful).then(|| Finding::remark(Subject::Group, queue, message))
+    theirs
+        .offsets
+        .iter()
+        .any(is_doubtful)
+        .then(|| about_group(verify::LETTERS_REDRIVEN_THERE, queue))
 }
 
 /// The entries in the target. Empty unless both clusters can export the group as a queue.
@@ -89,12 +120,12 @@ pub(crate) async fn export_ours(
     admin: &Admin,
     ours: Option<&DescribedGroup>,
     theirs: &GroupOffsets,
-) -> Result<Vec<QueueEntries>, Failure> {
+) -> Result<Vec<Jobs>, Failure> {
     let has_entries = theirs.offsets.iter().any(|it| it.entries.is_some());
     let Some(ours) = ours.filter(|_| has_entries) else { return Ok(Vec::new()) };
     match admin.export_queue(&ours.group).await.map_err(Failure::from) {
         Err(failure) if !failure.kind().is_retriable() => Ok(Vec::new()),
-        exported => exported,
+        exported => Ok(exported?.into_iter().map(Jobs::from).collect()),
     }
 }
 
@@ -113,7 +144,7 @@ pub(super) async fn compare_settings(
             Ok(theirs) => theirs,
             Err(error) if error.is_retriable() => return Err(of_source(&error)),
             Err(error) => {
-                audit.findings.push(unreadable(name, &error));
+                audit.verdict.add(unreadable(name, &error));
                 continue;
             }
         };
@@ -121,14 +152,14 @@ pub(super) async fn compare_settings(
         let ours = match admin.group_settings(name).await.map_err(Failure::from) {
             // A plan or a copier goes on without this right.
             Err(failure) if !failure.kind().is_retriable() && scope.promoting.is_empty() => {
-                audit.pending_setting = Some(failure.into_text());
+                audit.pending_setting = Some(hidden_here(name, failure));
                 continue;
             }
             ours => ours?,
         };
         let comparison = SettingsComparison {
             queue: name,
-            ours,
+            ours: ours.into_iter().map(|setting| (setting.key, setting.value)).collect(),
             is_final: !scope.promoting.is_empty() || has_moved(group),
             is_pause_copied: state.get::<CopiedPause>(source.cluster_id(), name).is_some(),
         };
@@ -139,13 +170,15 @@ pub(super) async fn compare_settings(
     Ok(())
 }
 
-fn unreadable(queue: &str, error: &SourceError) -> Finding {
-    let message = format!(
-        "the settings of queue {queue} are not copied, so it may run here without its key order, \
-         pause and dead letters: {error}"
-    );
-    let is_difference = error.kind == SourceErrorKind::Denied;
-    Finding { is_difference, ..Finding::remark(Subject::Group, queue, message) }
+pub(super) fn unreadable(queue: &str, error: &SourceError) -> Finding {
+    let is_denied = error.kind == SourceErrorKind::Denied;
+    let code =
+        if is_denied { verify::QUEUE_SETTINGS_DENIED } else { verify::QUEUE_SETTINGS_UNREAD };
+    about_group(code, queue).with("cause", error)
+}
+
+pub(super) fn hidden_here(queue: &str, failure: Failure) -> Finding {
+    about_group(verify::QUEUE_SETTINGS_HIDDEN, queue).with("cause", failure.into_text())
 }
 
 fn has_moved(group: &DescribedGroup) -> bool {
@@ -156,39 +189,35 @@ fn has_moved(group: &DescribedGroup) -> bool {
 }
 
 /// The target's side of a queue's settings.
-struct SettingsComparison<'a> {
-    queue: &'a str,
-    ours: Vec<GroupSetting>,
+pub(super) struct SettingsComparison<'a> {
+    pub(super) queue: &'a str,
+    /// The keys with their values.
+    pub(super) ours: Vec<(String, String)>,
     /// Whether no further copy of the settings is expected.
-    is_final: bool,
-    is_pause_copied: bool,
+    pub(super) is_final: bool,
+    pub(super) is_pause_copied: bool,
 }
 
 impl SettingsComparison<'_> {
-    fn judge(&self, theirs: &Setting, audit: &mut Audit) {
+    pub(super) fn judge(&self, theirs: &Setting, audit: &mut Audit) {
         let Setting { name: key, value, .. } = theirs;
-        let queue = self.queue;
-        let Some(ours) = self.ours.iter().find(|ours| ours.key == *key) else {
-            if theirs.is_own {
-                let message = format!("queue {queue}: its setting {key} is unknown here");
-                audit.findings.push(Finding::remark(Subject::Group, queue, message));
-            }
+        let finding = |code| about_group(code, self.queue).with("setting", key);
+        let Some((_, here)) = self.ours.iter().find(|(our_key, _)| our_key == key) else {
+            audit.verdict.extend(theirs.is_own.then(|| finding(verify::QUEUE_SETTING_UNKNOWN)));
             return;
         };
-        let here = &ours.value;
         let stored = GroupSettings::check(key, Some(value.as_str())).ok().flatten();
         if here == value || stored.as_ref() == Some(here) {
             return;
         }
-        let there = format!("queue {queue}: {key} is {value:?} in the source");
+        let with_values = |code| {
+            finding(code).with("there", format!("{value:?}")).with("here", format!("{here:?}"))
+        };
         let is_own_pause = key == QUEUE_PAUSED && here == "true" && !self.is_pause_copied;
         if self.is_final || is_own_pause || stored.is_none() {
-            let message = format!("{there}, but stays {here:?} here");
-            audit.findings.push(Finding::remark(Subject::Group, queue, message));
+            audit.verdict.add(with_values(verify::QUEUE_SETTING_KEPT));
         } else if audit.pending_setting.is_none() {
-            audit.pending_setting = Some(format!(
-                "{there}, and {here:?} in the target; the copier copies it or says why not"
-            ));
+            audit.pending_setting = Some(with_values(verify::QUEUE_SETTING_PENDING));
         }
     }
 }

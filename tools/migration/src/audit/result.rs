@@ -5,22 +5,28 @@ use std::collections::BTreeMap;
 
 use thalweg_client::Admin;
 use thalweg_operations::Failure;
-use thalweg_operations::migration::{Change, Finding, Findings, MigrationState};
+use thalweg_operations::migration::{self, Change, Findings, MigrationState};
+use thalweg_verdicts::table::verify;
+use thalweg_verdicts::{Finding, Subject, Verdict};
 
+use crate::findings::is_difference;
 use crate::inventory::Inventory;
 use crate::options::Scope;
 use crate::source::Source;
 
+/// The name under which the findings about incomplete lists are listed.
+const RIGHTS: &str = "rights";
+
 #[derive(Debug, Default)]
 pub(crate) struct Audit {
-    /// The differences come first.
-    pub(crate) findings: Vec<Finding>,
+    pub(crate) verdict: Verdict,
     /// For each promoted topic whose source has answered, the offsets that only the source has.
     pub(crate) records_left: BTreeMap<String, i64>,
     /// The ACLs that both clusters have.
     pub(crate) equal_acls: usize,
-    /// A sentence about a queue's setting that is not copied yet, or cannot be read in the target.
-    pub(crate) pending_setting: Option<String>,
+    /// A queue's setting that is not copied yet, or cannot be read in the target. Only `verify`
+    /// reports it.
+    pub(crate) pending_setting: Option<Finding>,
     /// The facts that later audits need.
     pub(super) changes: Vec<Change>,
     /// The equal offsets of groups. Only a command stores them: a continuous copier's commits could
@@ -44,6 +50,10 @@ impl Audit {
         self.failure.take().map_or(Ok(self), Err)
     }
 
+    pub(crate) fn findings(&self) -> Vec<migration::Finding> {
+        listed_findings(&self.verdict)
+    }
+
     /// Stores the findings for `status`.
     pub(crate) async fn store(
         &self,
@@ -52,12 +62,41 @@ impl Audit {
         state: &mut MigrationState,
     ) -> Result<(), Failure> {
         let mut changes = [&self.changes[..], &self.equal_offsets].concat();
-        changes.push(if self.findings.is_empty() {
+        let findings = self.findings();
+        changes.push(if findings.is_empty() {
             Change::remove::<Findings>(source, "")
         } else {
-            Change::set(source, "", &Findings::new(&self.findings))
+            Change::set(source, "", &Findings::new(&findings))
         });
         state.refresh(admin).await?;
         state.store(admin, changes).await
+    }
+}
+
+/// The findings in the form that is stored, and printed as JSON. The differences come first.
+pub(crate) fn listed_findings(verdict: &Verdict) -> Vec<migration::Finding> {
+    let mut findings: Vec<_> = verdict.findings().iter().map(listed).collect();
+    // The ranges of a topic share their message.
+    findings.dedup();
+    findings.sort_by_key(|finding| !finding.is_difference);
+    findings
+}
+
+fn listed(finding: &Finding) -> migration::Finding {
+    let (subject, name) = match &finding.subject {
+        Subject::Topic(topic) => (migration::Subject::Topic, topic.as_str()),
+        Subject::Partition { topic, .. } | Subject::Records { topic, .. } => {
+            (migration::Subject::Records, topic.as_str())
+        }
+        Subject::Group(group) => (migration::Subject::Group, group.as_str()),
+        Subject::Other(user) => (migration::Subject::Acl, user.as_str()),
+        Subject::Everything if finding.code == verify::HIDDEN => (migration::Subject::List, RIGHTS),
+        Subject::Everything => (migration::Subject::List, ""),
+    };
+    migration::Finding {
+        subject,
+        name: name.to_owned(),
+        is_difference: is_difference(finding),
+        message: finding.message(),
     }
 }

@@ -5,24 +5,21 @@ use std::collections::BTreeSet;
 
 use thalweg_client::access::{AclFilter, Permission, ResourceKind};
 use thalweg_client::{Admin, ErrorCode};
-use thalweg_operations::migration::{Finding, Subject};
 use thalweg_operations::topics::count_hidden;
 use thalweg_operations::{Failure, values};
+use thalweg_verdicts::table::verify;
+use thalweg_verdicts::{Finding, Subject, shortened_list};
 
 use crate::inventory::of_source;
 use crate::options::{Scope, Selection};
 use crate::source::{Source, UNUSED_NAME, Visibility};
 
-/// The name of the findings about incomplete lists.
-pub(crate) const RIGHTS: &str = "rights";
-
-const NAMED_MAX: usize = 20;
 const UNKNOWN: &str = "may not list the ACLs, which can hide topics and groups";
 
 /// A sentence for each cluster that may hide anything from its user.
 pub(crate) async fn find_hidden(admin: &Admin, source: &Source) -> Result<Vec<String>, Failure> {
     let findings = [hidden_in_source(source, None).await?, hidden_in_target(admin, None).await?];
-    Ok(findings.into_iter().flatten().map(|finding| finding.message).collect())
+    Ok(findings.into_iter().flatten().map(|finding| finding.message()).collect())
 }
 
 pub(super) async fn hidden_in_source(
@@ -40,7 +37,7 @@ pub(super) async fn hidden_in_source(
             such_as("topics", &topics).into_iter().chain(such_as("groups", &groups)).collect()
         }
     };
-    Ok(remark("source", &causes, "--from-config"))
+    Ok(judge_causes("source", &causes, "--from-config"))
 }
 
 pub(super) async fn hidden_in_target(
@@ -52,7 +49,7 @@ pub(super) async fn hidden_in_target(
         listed => match listed.map_err(Failure::from) {
             Ok(acls) => acls,
             Err(failure) if failure.kind().is_retriable() => return Err(failure),
-            Err(_) => return Ok(remark("target", &[UNKNOWN.to_owned()], "login")),
+            Err(_) => return Ok(judge_causes("target", &[UNKNOWN.to_owned()], "login")),
         },
     };
     let mut causes = Vec::new();
@@ -83,7 +80,7 @@ pub(super) async fn hidden_in_target(
     } else {
         causes.extend(such_as("groups", &denied));
     }
-    Ok(remark("target", &causes, "login"))
+    Ok(judge_causes("target", &causes, "login"))
 }
 
 fn wants_group(scope: Option<&Scope>, name: &str) -> bool {
@@ -91,15 +88,16 @@ fn wants_group(scope: Option<&Scope>, name: &str) -> bool {
 }
 
 fn such_as(things: &str, names: &[String]) -> Option<String> {
-    let shown = names[..names.len().min(NAMED_MAX)].join(", ");
+    let shown = shortened_list(names);
     (!names.is_empty()).then(|| format!("may not describe {things} such as {shown}"))
 }
 
-fn remark(cluster: &str, causes: &[String], login: &str) -> Option<Finding> {
-    let message = format!(
-        "the {cluster}'s user {}; hidden topics, schemas, groups and queues are neither copied nor \
-         compared, so records may be lost or processed twice; use an admin's {login}",
-        causes.join(", and ")
-    );
-    (!causes.is_empty()).then(|| Finding::remark(Subject::List, RIGHTS, message))
+/// The finding about a cluster, if there are `causes` for which it may hide anything.
+pub(super) fn judge_causes(cluster: &str, causes: &[String], login: &str) -> Option<Finding> {
+    (!causes.is_empty()).then(|| {
+        Finding::new(verify::HIDDEN, Subject::Everything)
+            .with("cluster", cluster)
+            .with("causes", causes.join(", and "))
+            .with("login", login)
+    })
 }

@@ -1,62 +1,63 @@
 //! The part of an audit about topics. Finds the topics without a mirror, and the records that have
 //! reached the source after their mirror was promoted to a writable topic.
 
-use thalweg_operations::migration::{Finding, Skipped, Subject};
+use std::ops::Range;
+
 use thalweg_operations::{Failure, values};
+use thalweg_protocol::{Offset, PartitionIndex};
+use thalweg_verdicts::table::verify;
+use thalweg_verdicts::{Code, Finding, Subject, Verdict, shortened_list};
 
 use super::result::{Audit, Clusters};
-use crate::inventory::{Action, Inventory, MIRRORS_TARGET, of_source};
+use crate::findings::{about_records, about_topic, records_subject};
+use crate::inventory::{Action, Inventory, of_source};
 use crate::mirrors::partition;
 use crate::options::{Scope, Selection};
 use crate::source::SourceErrorKind;
 
-/// The most partitions that a finding names.
-const NAMED_MAX: usize = 5;
-const TOPICS_NAMED_MAX: usize = 20;
+/// The offsets of one partition that only the source has.
+type LeftRange = (PartitionIndex, Range<Offset>);
 
-pub(super) fn uncopied(inventory: &Inventory, scope: &Scope) -> Vec<Finding> {
-    let mut findings = Vec::new();
+pub(crate) fn uncopied(inventory: &Inventory, scope: &Scope) -> Verdict {
+    let mut verdict = Verdict::default();
     let skipped = inventory.skipped();
     for (name, action) in inventory.audited(scope) {
-        if let Some(offsets) = skipped.get(&name) {
-            let message = format!("topic {name}: {}", Skipped::sentence(*offsets));
-            findings.push(Finding::remark(Subject::Topic, &name, message));
-        }
-        let difference = |message| Finding::difference(Subject::Topic, &name, message);
-        findings.push(match action {
+        verdict.extend(skipped.get(&name).map(|count| skipped_offsets(&name, *count)));
+        let finding = |code| about_topic(code, &name);
+        verdict.add(match action {
             Action::Follow(_) => continue,
-            _ if inventory.mirrors_target(&name) => {
-                Finding::remark(Subject::Topic, &name, format!("topic {name}: {MIRRORS_TARGET}"))
-            }
+            _ if inventory.mirrors_target(&name) => finding(verify::WRONG_DIRECTION),
             Action::Promoted if inventory.has_promoted_topic(&name) => continue,
-            Action::Promoted => {
-                let message = format!(
-                    "topic {name} was promoted, and then deleted here; after `thalweg migrate forget {name}` it is copied again"
-                );
-                Finding::remark(Subject::Topic, &name, message)
-            }
-            Action::Create => difference(format!(
-                "topic {name} has no mirror; the copier creates it or says why not, and --exclude leaves it out"
-            )),
-            Action::Leave(reason) => difference(format!("topic {name} is not copied: {reason}")),
+            Action::Promoted => finding(verify::DELETED_AFTER_PROMOTION),
+            Action::Create => finding(verify::NO_MIRROR),
+            Action::Leave(cause) => finding(verify::NAME_TAKEN).with("cause", cause),
         });
     }
-    for name in inventory.left_out(scope, Selection::Reserved) {
-        let message = format!(
-            "topic {name} is not copied because of its prefix; if it has the state of an application, as for ksqlDB, name it \
-             with --topic, and otherwise with --exclude"
-        );
-        findings.push(Finding::remark(Subject::Topic, name, message));
-    }
+    let reserved = inventory.left_out(scope, Selection::Reserved);
+    verdict.extend(reserved.into_iter().map(|name| about_topic(verify::RESERVED_NAME, name)));
     let unnamed = inventory.left_out(scope, Selection::Unnamed);
     if scope.follows_copiers() && !unnamed.is_empty() {
+        let finding = Finding::new(verify::UNNAMED_TOPICS, Subject::Everything);
         let count = values::count(unnamed.len(), "topic");
-        let names = unnamed[..unnamed.len().min(TOPICS_NAMED_MAX)].join(", ");
-        let more = if unnamed.len() > TOPICS_NAMED_MAX { ", …" } else { "" };
-        let message = format!("no copier's --topic names {count} of the source: {names}{more}");
-        findings.push(Finding::remark(Subject::List, "", message));
+        verdict.add(finding.with("count", count).with("names", shortened_list(unnamed)));
     }
-    findings
+    verdict
+}
+
+pub(crate) fn skipped_offsets(topic: &str, count: u64) -> Finding {
+    about_topic(verify::SKIPPED_OFFSETS, topic).with("offsets", values::count(count, "offset"))
+}
+
+/// The finding about the records that only the mirror has deleted. No copier goes back for them.
+/// Read the mirror's log start first, because it follows the source's.
+pub(crate) fn deleted_here(
+    topic: &str,
+    partition: PartitionIndex,
+    source_start: Offset,
+    mirror_start: Offset,
+) -> Option<Finding> {
+    (source_start < mirror_start)
+        .then(|| about_records(verify::DELETED_HERE, topic, partition, source_start..mirror_start))
 }
 
 pub(super) async fn find_records_left(
@@ -66,77 +67,74 @@ pub(super) async fn find_records_left(
     let Clusters { source, inventory, scope, .. } = clusters;
     let mut topics = Vec::new();
     for (name, action) in inventory.audited(scope) {
-        if action == Action::Promoted && inventory.mirrors_target(&name) {
-            audit.records_left.insert(name, 0);
+        if action != Action::Promoted {
             continue;
         }
-        if action == Action::Promoted && inventory.is_going_back(&name) {
-            let message = format!(
-                "topic {name} is going back to the source, so its new records there are not looked at"
-            );
-            audit.findings.push(Finding::remark(Subject::Topic, &name, message));
-            audit.records_left.insert(name, 0);
-            continue;
+        if inventory.mirrors_target(&name) || inventory.is_going_back(&name) {
+            judge_promoted(inventory, &name, &[], audit);
+        } else if inventory.promoted.contains_key(&name) {
+            topics.extend(inventory.sources.get(&name));
         }
-        let both = inventory.sources.get(&name).zip(inventory.promoted.get(&name));
-        topics.extend(both.filter(|_| action == Action::Promoted));
     }
-    let partitions = topics.iter().flat_map(|(topic, _)| {
+    let partitions = topics.iter().flat_map(|topic| {
         (0..topic.partitions.len()).map(|index| (topic.name.clone(), partition(index)))
     });
     let partitions: Vec<_> = partitions.collect();
     let mut ends = source.leaders_ends(&partitions).await.into_iter();
     let mut result = Ok(());
-    for (topic, promoted) in topics {
-        let name = &topic.name;
+    for topic in topics {
         let ends: Vec<_> = ends.by_ref().take(topic.partitions.len()).collect();
-        let ends: Vec<_> = match ends.into_iter().collect() {
-            Ok(ends) => ends,
-            Err(error) if error.kind == SourceErrorKind::UnknownTopic => continue,
-            Err(error) => {
-                result = Err(of_source(&error));
-                continue;
-            }
-        };
-        let mut ranges = Vec::new();
-        let mut count = 0;
-        for (index, end) in ends.into_iter().enumerate() {
-            let from = promoted.left_from(topic, index);
-            if from < end {
-                count += end.since(from);
-                ranges.push(format!("partition {index} from offset {from} to {}", end.plus(-1)));
-            }
+        match ends.into_iter().collect::<Result<Vec<_>, _>>() {
+            Ok(ends) => judge_promoted(inventory, &topic.name, &ends, audit),
+            Err(error) if error.kind == SourceErrorKind::UnknownTopic => {}
+            Err(error) => result = Err(of_source(&error)),
         }
-        audit.records_left.insert(name.clone(), count);
-        if ranges.is_empty() {
-            continue;
-        }
-        let mut message = has_grown(name, ranges);
-        if !inventory.has_promoted_topic(name) {
-            message = format!(
-                "the source has new records in topic {name}, which was promoted and then deleted here; copy it again after \
-                 `thalweg migrate forget {name}`, or add --exclude"
-            );
-        } else if let Some(doubt) = inventory.replacement(name) {
-            message = format!(
-                "topic {name} is promoted, but {doubt}; check the direction of --from and \
-                 --broker, and compare the records with `thalweg consume`"
-            );
-        }
-        audit.findings.push(Finding::difference(Subject::Records, name, message));
     }
     result
 }
 
-/// The message about a promoted topic whose source has further records in these ranges.
-pub(crate) fn has_grown(topic: &str, mut ranges: Vec<String>) -> String {
-    if let more @ 1.. = ranges.len().saturating_sub(NAMED_MAX) {
-        ranges.truncate(NAMED_MAX);
-        ranges.push(format!("and {}", values::count(more, "other partition")));
+/// Finds the records of a promoted topic that only the source has. `source_ends` is empty if the
+/// source's topic gets its records from here.
+pub(crate) fn judge_promoted(
+    inventory: &Inventory,
+    name: &str,
+    source_ends: &[Offset],
+    audit: &mut Audit,
+) {
+    if inventory.is_going_back(name) && !inventory.mirrors_target(name) {
+        audit.verdict.add(about_topic(verify::GOING_BACK, name));
     }
-    format!(
-        "topic {topic} is promoted, but the source has records that were not copied: {}; stop the producer that still \
-         writes there, and run `thalweg migrate rescue {topic}`, unless MirrorMaker has brought them from here",
-        ranges.join(", ")
-    )
+    let mut ranges = Vec::new();
+    if let Some((theirs, promoted)) = inventory.sources.get(name).zip(inventory.promoted.get(name))
+    {
+        for (index, end) in source_ends.iter().enumerate() {
+            let left = promoted.left_from(theirs, index)..*end;
+            ranges.extend((left.start < left.end).then_some((partition(index), left)));
+        }
+    }
+    let count: i64 = ranges.iter().map(|(_, left)| left.end.since(left.start)).sum();
+    audit.records_left.insert(name.to_owned(), count);
+    if !inventory.has_promoted_topic(name) {
+        audit.verdict.extend(about_ranges(verify::RECORDS_OF_DELETED_TOPIC, name, &ranges));
+    } else if let Some(doubt) = inventory.replacement(name) {
+        let findings = about_ranges(verify::SOURCE_REPLACED, name, &ranges).into_iter();
+        audit.verdict.extend(findings.map(|finding| finding.with("doubt", doubt)));
+    } else {
+        audit.verdict.extend(has_grown(name, &ranges));
+    }
+}
+
+/// The findings about a promoted topic whose source has further records in these ranges.
+pub(crate) fn has_grown(topic: &str, ranges: &[LeftRange]) -> Vec<Finding> {
+    let described = shortened_list(ranges.iter().map(|(partition, left)| {
+        format!("partition {partition} from offset {} to {}", left.start, left.end.plus(-1))
+    }));
+    let findings = about_ranges(verify::RECORDS_LEFT, topic, ranges).into_iter();
+    findings.map(|finding| finding.with("ranges", &described)).collect()
+}
+
+/// A finding for each range. They share one message.
+fn about_ranges(code: &'static Code, topic: &str, ranges: &[LeftRange]) -> Vec<Finding> {
+    let subjects = ranges.iter().map(|(partition, left)| records_subject(topic, *partition, left));
+    subjects.map(|subject| Finding::new(code, subject).with("topic", topic)).collect()
 }

@@ -43,7 +43,7 @@ async fn audit(context: &Context, mut inventory: Inventory) -> Result<(), Failur
     }
     // The round for topics has already warned of the topics without a mirror, with the causes.
     let is_new = |finding: &&Finding| finding.subject != Subject::Topic || !finding.is_difference;
-    for finding in audit.findings.iter().filter(is_new) {
+    for finding in audit.findings().iter().filter(is_new) {
         notes.warn_of(finding);
     }
     // A starting copier removes the stored options that its own options replace. This copier still
@@ -54,6 +54,6 @@ async fn audit(context: &Context, mut inventory: Inventory) -> Result<(), Failur
     let mut audit = audit.complete()?;
     // This copier's own commits could outdate these offsets before they are stored.
     audit.equal_offsets.clear();
-    audit.findings.clone_into(&mut figures.findings.locked());
+    *figures.findings.locked() = audit.findings();
     audit.store(admin, cluster, &mut inventory.state).await
 }

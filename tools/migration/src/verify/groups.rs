@@ -8,132 +8,182 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use thalweg_client::{
-    Admin, DescribedGroup, DescribedOffset, ErrorCode, LeaderEpoch, Offset, QueueEntries, TopicId,
+    Admin, DescribedGroup, DescribedOffset, ErrorCode, LeaderEpoch, Offset, TopicId,
 };
 use thalweg_operations::groups::is_queue;
-use thalweg_operations::migration::{Finding, Subject};
 use thalweg_operations::{Failure, values};
+use thalweg_verdicts::table::verify;
+use thalweg_verdicts::{Finding, Subject, Verdict};
 
-use super::result::Verified;
-use crate::audit::{commit_in, export_ours, has_only_scanned};
+use super::result::Part;
+use crate::audit::{Jobs, commit_in, export_ours, has_only_scanned};
+use crate::findings::about_group;
 use crate::inventory::{of_source, source_groups};
 use crate::options::Scope;
 use crate::rounds::digest;
 use crate::source::{Group, GroupKind, GroupOffset, GroupOffsets, Source};
 
-const OFFSETS_FOLLOW: &str = "repeat this after `migrate --once`, or while the copier runs: it \
-    writes offsets after the records, and waits up to a minute for an open transaction";
-
 const HAS_MOVED: &str =
     "with members or commits here (after a rehearsal, run `thalweg group delete-offsets`)";
 
-/// The result for a group, or for a part of it. A group has the greatest result of its parts.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Likeness {
+/// The result for a group, or for a part of it.
+pub(super) enum Agreement {
     Equal,
     /// With the reason, as words that follow "2 groups".
     Unknown(&'static str),
-    Different(String),
+    Different(Finding),
+}
+
+impl Agreement {
+    /// The worse of both results.
+    fn and(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Unknown(one), Self::Unknown(other)) => Self::Unknown(one.max(other)),
+            (worse @ Self::Different(_), _) | (worse, Self::Equal) => worse,
+            (Self::Equal | Self::Unknown(_), other) => other,
+        }
+    }
+}
+
+/// A group of the target.
+pub(super) struct OurGroup {
+    pub(super) described: DescribedGroup,
+    pub(super) exported: Vec<Jobs>,
+    pub(super) is_queue: bool,
+}
+
+/// `None` if the target lacks the group.
+async fn read_ours(
+    admin: &Admin,
+    name: &str,
+    theirs: &GroupOffsets,
+) -> Result<Option<OurGroup>, Failure> {
+    let described = match admin.describe_group(name).await {
+        Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => return Ok(None),
+        described => described?,
+    };
+    let mut ours = OurGroup { described, exported: Vec::new(), is_queue: false };
+    // A group with members is not compared.
+    if ours.described.members.is_empty() {
+        ours.exported = export_ours(admin, Some(&ours.described), theirs).await?;
+        ours.is_queue = is_queue(admin, name).await?;
+    }
+    Ok(Some(ours))
+}
+
+/// Counts the equal groups, and names the others.
+pub(super) fn judge_groups(agreements: Vec<(String, Agreement)>) -> Part {
+    let mut part = Part::default();
+    let mut unknown: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for (name, agreement) in agreements {
+        match agreement {
+            Agreement::Equal => part.equal.groups += 1,
+            Agreement::Unknown(reason) => unknown.entry(reason).or_default().push(name),
+            Agreement::Different(difference) => part.verdict.add(difference),
+        }
+    }
+    for (reason, names) in unknown {
+        let count = values::count(names.len(), "group");
+        for name in names {
+            let finding = Finding::new(verify::GROUPS_UNCOMPARED, Subject::Group(name));
+            part.verdict.add(finding.with("count", &count).with("reason", reason));
+        }
+    }
+    part
 }
 
 pub(super) struct GroupComparison<'a> {
-    pub(super) admin: &'a Admin,
     /// The mirrors whose records were compared.
     pub(super) mirrors: &'a BTreeMap<String, TopicId>,
-    pub(super) findings: &'a [Finding],
+    /// The findings so far.
+    pub(super) verdict: &'a Verdict,
 }
 
 impl GroupComparison<'_> {
-    /// Returns the number of equal groups and the notes about the others, or the first difference.
-    pub(super) async fn run(&self, source: &Source, scope: &Scope) -> Result<Verified, Failure> {
-        let mut groups = source_groups(source).await.map_err(|error| of_source(&error))?;
-        let mut unknown: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for group in groups.iter().filter(|group| scope.excludes_group(&group.name)) {
-            unknown.entry("named by --exclude-group").or_default().push(group.name.clone());
+    /// Ends at the first difference.
+    pub(super) async fn run(
+        &self,
+        admin: &Admin,
+        source: &Source,
+        scope: &Scope,
+    ) -> Result<Part, Failure> {
+        let groups = source_groups(source).await.map_err(|error| of_source(&error))?;
+        let (excluded, groups): (Vec<_>, Vec<_>) =
+            groups.into_iter().partition(|group| scope.excludes_group(&group.name));
+        let mut agreements = Vec::new();
+        for group in excluded {
+            agreements.push((group.name, Agreement::Unknown("named by --exclude-group")));
         }
-        groups.retain(|group| !scope.excludes_group(&group.name));
         let has_members = source.has_members(&groups).await;
         let offsets = source.group_offsets(&groups).await;
-        let mut result = Verified::default();
         for ((group, has_members), theirs) in groups.iter().zip(has_members).zip(offsets) {
-            let name = &group.name;
             let theirs = theirs.map_err(|error| of_source(&error))?;
-            let likeness = if !theirs.offsets.iter().any(|it| self.is_mirrored(it)) {
-                Likeness::Unknown("without a stable offset in the compared topics")
+            let agreement = if !theirs.offsets.iter().any(|it| self.is_mirrored(it)) {
+                Agreement::Unknown("without a stable offset in the compared topics")
             } else if has_members.map_err(|error| of_source(&error))? {
-                Likeness::Unknown("with members in the source")
+                Agreement::Unknown("with members in the source")
             } else {
-                Box::pin(self.group(group, &theirs)).await?
+                let ours = Box::pin(read_ours(admin, &group.name, &theirs)).await?;
+                self.compare(group, &theirs, ours.as_ref())
             };
-            match likeness {
-                Likeness::Equal => result.groups += 1,
-                Likeness::Unknown(reason) => unknown.entry(reason).or_default().push(name.clone()),
-                Likeness::Different(text) => {
-                    result.difference = Some(text);
-                    break;
-                }
+            let is_different = matches!(agreement, Agreement::Different(_));
+            agreements.push((group.name.clone(), agreement));
+            if is_different {
+                break;
             }
         }
-        for (reason, names) in unknown {
-            let count = values::count(names.len(), "group");
-            let names = values::names(names.into_iter());
-            result.notes.push(format!("not compared: {count} {reason}: {names}"));
-        }
-        Ok(result)
+        Ok(judge_groups(agreements))
     }
 
     fn is_mirrored(&self, offset: &GroupOffset) -> bool {
         self.mirrors.contains_key(&offset.topic)
     }
 
-    async fn group(&self, group: &Group, theirs: &GroupOffsets) -> Result<Likeness, Failure> {
-        let name = &group.name;
-        let ours = match self.admin.describe_group(name).await {
-            Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => {
-                return Ok(Likeness::Different(format!(
-                    "group {name} has no offsets in the target; {OFFSETS_FOLLOW}"
-                )));
-            }
-            ours => ours?,
+    /// Compares a group that has no members in the source.
+    pub(super) fn compare(
+        &self,
+        group: &Group,
+        theirs: &GroupOffsets,
+        ours: Option<&OurGroup>,
+    ) -> Agreement {
+        let Some(OurGroup { described, exported, is_queue }) = ours else {
+            return Agreement::Different(about_group(verify::GROUP_MISSING, &group.name));
         };
-        if !ours.members.is_empty() {
-            return Ok(Likeness::Unknown(HAS_MOVED));
+        if !described.members.is_empty() {
+            return Agreement::Unknown(HAS_MOVED);
         }
-        let exported = export_ours(self.admin, Some(&ours), theirs).await?;
-        let mut likeness = Likeness::Equal;
+        let mut agreement = Agreement::Equal;
         for there in &theirs.offsets {
             let Some(id) = self.mirrors.get(&there.topic) else { continue };
             let jobs =
                 exported.iter().find(|jobs| jobs.topic == *id && jobs.partition == there.partition);
-            likeness = likeness.max(compare_commit(group, there, commit_in(&ours, there), jobs));
+            let here = commit_in(described, there);
+            agreement = agreement.and(compare_commit(group, there, here, jobs));
         }
-        if likeness == Likeness::Unknown(HAS_MOVED) {
-            return Ok(likeness);
+        if matches!(agreement, Agreement::Unknown(HAS_MOVED)) {
+            return agreement;
         }
-        if is_queue(self.admin, name).await? != (group.kind == GroupKind::Share) {
-            return Ok(Likeness::Different(format!(
-                "group {name} is a queue in only one cluster; delete it here to get a new copy"
-            )));
+        if *is_queue != (group.kind == GroupKind::Share) {
+            return Agreement::Different(about_group(verify::GROUP_KIND_DIFFERS, &group.name));
         }
-        Ok(likeness.max(self.remainder(&ours, theirs)))
+        agreement.and(self.remainder(described, theirs))
     }
 
     /// The result for the state besides the source's offsets in the mirrors.
-    fn remainder(&self, ours: &DescribedGroup, theirs: &GroupOffsets) -> Likeness {
+    fn remainder(&self, ours: &DescribedGroup, theirs: &GroupOffsets) -> Agreement {
         let partitions = ours.offsets.iter().flat_map(|topic| &topic.partitions);
         let commits = partitions.filter(|it| it.committed != Offset::NONE).count();
-        let is_named =
-            |finding: &Finding| finding.subject == Subject::Group && finding.name == ours.group;
+        let is_named = |finding: &Finding| matches!(&finding.subject, Subject::Group(name) if *name == ours.group);
         if !theirs.unstable.is_empty() {
-            Likeness::Unknown("with offsets in an open transaction")
+            Agreement::Unknown("with offsets in an open transaction")
         } else if !theirs.offsets.iter().all(|it| self.is_mirrored(it)) {
-            Likeness::Unknown("with further offsets outside of the compared topics")
+            Agreement::Unknown("with further offsets outside of the compared topics")
         } else if commits > theirs.offsets.len() {
-            Likeness::Unknown("with offsets that only the target has")
-        } else if self.findings.iter().any(is_named) {
-            Likeness::Unknown("named in another note")
+            Agreement::Unknown("with offsets that only the target has")
+        } else if self.verdict.findings().iter().any(is_named) {
+            Agreement::Unknown("named in another note")
         } else {
-            Likeness::Equal
+            Agreement::Equal
         }
     }
 }
@@ -143,25 +193,23 @@ fn compare_commit(
     group: &Group,
     theirs: &GroupOffset,
     ours: Option<&DescribedOffset>,
-    jobs: Option<&QueueEntries>,
-) -> Likeness {
+    jobs: Option<&Jobs>,
+) -> Agreement {
     let GroupOffset { topic, partition, offset, .. } = theirs;
-    let name = &group.name;
-    let different = |text: &str| {
-        Likeness::Different(format!(
-            "group {name}, topic {topic}, partition {partition}: {text}; {OFFSETS_FOLLOW}"
-        ))
+    let different = |difference: &str| {
+        let finding = about_group(verify::COMMIT_DIFFERS, &group.name).with("topic", topic);
+        Agreement::Different(finding.with("partition", partition).with("difference", difference))
     };
     let Some(ours) = ours else {
         return different(&format!("the offset is {offset} in the source, and none in the target"));
     };
     // The audit has judged the offsets that a consumer has committed in the target.
     if ours.leader_epoch != LeaderEpoch::COPIED {
-        return Likeness::Unknown(HAS_MOVED);
+        return Agreement::Unknown(HAS_MOVED);
     }
     let here = ours.committed;
     if here < *offset && here == ours.high_watermark {
-        return Likeness::Unknown("with offsets beyond the end of a mirror");
+        return Agreement::Unknown("with offsets beyond the end of a mirror");
     }
     if here != *offset {
         return different(&format!(
@@ -170,16 +218,16 @@ fn compare_commit(
     }
     if group.kind != GroupKind::Share {
         let is_equal = ours.metadata == theirs.metadata;
-        return if is_equal { Likeness::Equal } else { different("the commit metadata differs") };
+        return if is_equal { Agreement::Equal } else { different("the commit metadata differs") };
     }
     let our_entries = jobs.and_then(|jobs| jobs.entries.as_ref());
     let Some((their_entries, our_entries)) = theirs.entries.as_ref().zip(our_entries) else {
-        return Likeness::Unknown("with jobs whose state a cluster does not export");
+        return Agreement::Unknown("with jobs whose state a cluster does not export");
     };
     if is_copy(their_entries, our_entries, &ours.metadata) {
-        Likeness::Equal
+        Agreement::Equal
     } else if has_only_scanned(here, our_entries, their_entries) {
-        Likeness::Unknown("with new jobs since the last copy")
+        Agreement::Unknown("with new jobs since the last copy")
     } else {
         different("the state of the jobs differs, so a failover could repeat or omit some")
     }

@@ -1,8 +1,8 @@
 //! Checks that each key of a compacted partition has the same last value in the source and in the
 //! mirror. Feeds both logs to [`KeyComparison`], and names the key of a difference.
 //!
-//! Each pass over the logs compares one *slice* of the keys, chosen by their hashes. The first
-//! slice has all keys; keys that do not fit into memory are postponed to further passes.
+//! Each pass over the logs compares one [`KeySlice`]. The first slice has all keys; keys that do
+//! not fit into memory are postponed to further passes.
 
 use thalweg_operations::Failure;
 use thalweg_protocol::Offset;

@@ -2,91 +2,104 @@
 //! by offset. A record that only the mirror has is no difference: the source may have removed it
 //! since.
 
-use std::collections::VecDeque;
 use std::ops::Range;
 
 use thalweg_operations::Failure;
 use thalweg_protocol::Offset;
-use thalweg_protocol::batch::{Batch, BatchHeader};
+use thalweg_verdicts::table::verify;
+use thalweg_verdicts::{Finding, Verdict};
 
-use crate::compare::{Cursor, Logs, Place, digests};
-use crate::plan::Side;
+use super::keys::compare_keys;
+use super::result::Part;
+use crate::audit::{deleted_here, skipped_offsets};
+use crate::compare::{Logs, PairedLogs, Pairing, Place, Side};
+use crate::findings::{about_partition, about_records};
 
 /// The offsets in the first step of the backward search for a divergence.
 const SEARCH_OFFSETS_MIN: i64 = 64;
 
-/// The records of one side that are not compared yet.
-struct Pending {
-    cursor: Cursor,
-    /// The offset and the hash of each record.
-    records: VecDeque<(Offset, u64)>,
+/// Compares a mirror with its source. Returns the equal records and the notes, or the first
+/// difference.
+pub(super) async fn compare_partition(
+    logs: &mut Logs<'_>,
+    place: &mut Place,
+    is_compacted: bool,
+) -> Result<Result<Part, Finding>, Failure> {
+    // In this order, a copier that runs meanwhile causes no finding.
+    let start = logs.start(Side::Mirror, place).await?;
+    let source_start = logs.start(Side::Source, place).await?;
+    let end = logs.end(Side::Mirror, place).await?;
+    let source_end = logs.end(Side::Source, place).await?;
+    let mut part = match judge_bounds(place, &(source_start..source_end), &(start..end)) {
+        Ok(verdict) => Part { verdict, ..Part::default() },
+        Err(difference) => return Ok(Err(difference)),
+    };
+    part.equal.partitions = 1;
+    part.equal.lag_records = source_end.since(end.max(source_start)).max(0);
+    match compare_records(logs, place, start.max(source_start)..end, is_compacted).await? {
+        Ok(records) => part.equal.records = records,
+        Err(difference) => return Ok(Err(difference)),
+    }
+    if is_compacted {
+        match compare_keys(logs, place, end).await? {
+            Ok(keys) => part.equal.keys = keys,
+            Err(difference) => {
+                let finding = about_partition(verify::KEY_DIFFERS, &place.name, place.at.partition);
+                return Ok(Err(finding.with("difference", difference)));
+            }
+        }
+    }
+    Ok(Ok(part))
 }
 
-impl Pending {
-    fn add(&mut self, batch: Option<&Batch>) {
-        let range = self.cursor.start..self.cursor.end;
-        self.records.extend(batch.into_iter().flat_map(digests).filter(|it| range.contains(&it.0)));
+/// Returns the notes about the offsets that only one log covers, or the difference.
+fn judge_bounds(
+    place: &Place,
+    theirs: &Range<Offset>,
+    ours: &Range<Offset>,
+) -> Result<Verdict, Finding> {
+    let topic = &place.name;
+    let partition = place.at.partition;
+    if theirs.end < ours.end {
+        return Err(about_records(verify::MIRROR_LONGER, topic, partition, theirs.end..ours.end));
     }
-
-    /// The next record, if the log has one.
-    async fn peek(
-        &mut self,
-        logs: &mut Logs<'_>,
-        place: &mut Place,
-    ) -> Result<Option<(Offset, u64)>, Failure> {
-        while self.records.is_empty()
-            && let Some(batch) = logs.next(place, &mut self.cursor).await?
-        {
-            self.add(Some(&batch));
-        }
-        Ok(self.records.front().copied())
+    let mut verdict = Verdict::default();
+    verdict.extend(deleted_here(topic, partition, theirs.start, ours.start));
+    // The next copier skips these offsets. A mirror without any offset has not begun yet.
+    if Offset::ZERO < ours.end && ours.end < theirs.start {
+        verdict.add(skipped_offsets(topic, theirs.start.since(ours.end).unsigned_abs()));
     }
+    Ok(verdict)
 }
 
 /// Returns the number of equal records and markers at these offsets, or the first difference. The
 /// mirror may lack records only if the topic is compacted.
-pub(super) async fn compare_records(
+async fn compare_records(
     logs: &mut Logs<'_>,
     place: &mut Place,
-    Range { start, end }: Range<Offset>,
+    offsets: Range<Offset>,
     is_compacted: bool,
-) -> Result<Result<u64, String>, Failure> {
-    let pending =
-        |side| Pending { cursor: Cursor::new(side, start, end), records: VecDeque::new() };
-    let mut theirs = pending(Side::Source);
-    let mut ours = pending(Side::Mirror);
+) -> Result<Result<u64, Finding>, Failure> {
+    let mut paired = PairedLogs::new(offsets);
     let mut equal = 0;
-    loop {
-        if theirs.records.is_empty() && ours.records.is_empty() {
-            let one = logs.next(place, &mut theirs.cursor).await?;
-            let other = logs.next(place, &mut ours.cursor).await?;
-            // Nearly all batches are unchanged, and need no decoding.
-            let identity = |header: &BatchHeader| (header.base_offset, header.length, header.crc);
-            if let Some((one, other)) = one.as_ref().zip(other.as_ref())
-                && identity(&one.header) == identity(&other.header)
-                && one.header.base_offset >= start
-            {
-                equal += u64::from(one.header.record_count.unsigned_abs());
+    while let Some(pairing) = paired.next(logs, place).await? {
+        let (code, offset) = match pairing {
+            Pairing::Equal(records) => {
+                equal += records;
                 continue;
             }
-            theirs.add(one.as_ref());
-            ours.add(other.as_ref());
-        }
-        let Some((offset, digest)) = theirs.peek(logs, place).await? else { return Ok(Ok(equal)) };
-        match ours.peek(logs, place).await? {
-            Some((our_offset, _)) if our_offset < offset => drop(ours.records.pop_front()),
-            Some((our_offset, our_digest)) if our_offset == offset => {
-                if our_digest != digest {
-                    return Ok(Err(format!("the records at offset {offset} differ")));
-                }
-                equal += 1;
-                theirs.records.pop_front();
-                ours.records.pop_front();
+            Pairing::Different(offset) => (verify::RECORD_DIFFERS, offset),
+            Pairing::Only(Side::Source, offset)
+                if !is_compacted && offset >= paired.start(Side::Mirror) =>
+            {
+                (verify::RECORD_MISSING, offset)
             }
-            _ if is_compacted || offset < ours.cursor.start => drop(theirs.records.pop_front()),
-            _ => return Ok(Err(format!("the mirror lacks the record at offset {offset}"))),
-        }
+            Pairing::Only(..) => continue,
+        };
+        let offsets = offset..offset.next();
+        return Ok(Err(about_records(code, &place.name, place.at.partition, offsets)));
     }
+    Ok(Ok(equal))
 }
 
 /// The offset below `copied_end` from which the source has other records than a promoted topic,
@@ -107,20 +120,13 @@ pub(crate) async fn find_divergence(
     while end > common_start && !has_match {
         let start =
             end.plus(-common_end.since(end).max(SEARCH_OFFSETS_MIN).min(end.since(common_start)));
-        let pending =
-            |side| Pending { cursor: Cursor::new(side, start, end), records: VecDeque::new() };
-        let mut theirs = pending(Side::Source);
-        let mut ours = pending(Side::Mirror);
-        while let Some((offset, digest)) = theirs.peek(logs, place).await?
-            && let Some((our_offset, our_digest)) = ours.peek(logs, place).await?
-        {
-            if offset == our_offset && digest != our_digest {
+        let mut paired = PairedLogs::new(start..end);
+        while let Some(pairing) = paired.next(logs, place).await? {
+            if let Pairing::Different(offset) = pairing {
                 divergence = Some(offset);
                 break;
             }
-            has_match |= offset == our_offset;
-            let earlier = if offset < our_offset { &mut theirs } else { &mut ours };
-            earlier.records.pop_front();
+            has_match |= matches!(pairing, Pairing::Equal(_));
         }
         end = start;
     }
@@ -143,13 +149,4 @@ pub(crate) async fn require_copies(
         "the target has deleted those below offset {deleted_end}; if the source was restored or \
          has lost records, save its records with `thalweg consume`"
     )))
-}
-
-/// The warning after a lasting failure of [`find_divergence`].
-pub(crate) fn uncompared(place: &Place, failure: Failure) -> String {
-    format!(
-        "{place}: the copied records were not compared, so the source may have other records at \
-         their offsets: {}",
-        failure.into_text()
-    )
 }

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_operations::migration::Finding;
+use thalweg_verdicts::Verdict;
 
 /// The numbers of things that were found to be equal.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
@@ -24,14 +25,21 @@ pub struct Verified {
     pub findings: Vec<Finding>,
 }
 
-impl Verified {
-    /// Adds the result of some partitions or groups.
-    pub(super) fn add(&mut self, part: Self) {
-        self.partitions += part.partitions;
-        self.records += part.records;
-        self.keys += part.keys;
-        self.groups += part.groups;
-        self.lag_records += part.lag_records;
-        self.notes.extend(part.notes);
+/// The result for some partitions or groups.
+#[derive(Debug, Default)]
+pub(super) struct Part {
+    /// Without the notes and the difference, which the verdict has.
+    pub(super) equal: Verified,
+    pub(super) verdict: Verdict,
+}
+
+impl Part {
+    pub(super) fn add(&mut self, other: Self) {
+        self.equal.partitions += other.equal.partitions;
+        self.equal.records += other.equal.records;
+        self.equal.keys += other.equal.keys;
+        self.equal.groups += other.equal.groups;
+        self.equal.lag_records += other.equal.lag_records;
+        self.verdict.extend(other.verdict);
     }
 }

@@ -4,6 +4,8 @@ use thalweg_client::TopicId;
 use thalweg_operations::schemas::SchemaLog;
 use thalweg_operations::{Failure, values};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_verdicts::table::verify;
+use thalweg_verdicts::{Finding, Subject, Verdict};
 
 use crate::compare::{Cursor, Logs, Place};
 use crate::inventory::{Action, Inventory};
@@ -35,18 +37,26 @@ pub(crate) async fn read_schemas(
     Ok(both)
 }
 
-/// The note about ids with two meanings, if each cluster has its own registry.
-pub(super) async fn clashing_ids(logs: &mut Logs<'_>, inventory: &Inventory) -> Option<String> {
+/// Finds ids with two meanings, if each cluster has its own registry.
+pub(super) async fn compare_schemas(logs: &mut Logs<'_>, inventory: &Inventory) -> Verdict {
     if !matches!(inventory.action(SCHEMAS_TOPIC), Action::Leave(_)) {
-        return None;
+        return Verdict::default();
     }
-    let [theirs, ours] = match Box::pin(read_schemas(logs, inventory)).await {
-        Ok(both) => both,
-        Err(failure) => return Some(format!("not compared: the schemas: {}", failure.into_text())),
-    };
-    let taken = theirs.mismatches(&ours, "").into_values().filter(|it| it.is_taken);
-    let names = values::names(taken.map(|it| it.name));
-    (!names.is_empty()).then(|| {
-        format!("copied records with these ids are misread with other schemas here: {names}")
-    })
+    let both = Box::pin(read_schemas(logs, inventory)).await.map_err(Failure::into_text);
+    judge_ids(both.map(|[theirs, ours]| {
+        let mismatches = theirs.mismatches(&ours, "").into_values();
+        mismatches.filter(|it| it.is_taken).map(|it| it.name).collect()
+    }))
+}
+
+/// `taken` has the source's ids that name other schemas here.
+pub(super) fn judge_ids(taken: Result<Vec<String>, String>) -> Verdict {
+    let subject = Subject::Other("the schemas".to_owned());
+    let mut verdict = Verdict::default();
+    let taken = verdict.checked(verify::SCHEMAS_UNCOMPARED, subject.clone(), taken);
+    if let Some(taken) = taken.filter(|taken| !taken.is_empty()) {
+        let ids = values::names(taken.into_iter());
+        verdict.add(Finding::new(verify::SCHEMA_IDS_CLASH, subject).with("ids", ids));
+    }
+    verdict
 }
