@@ -10,14 +10,13 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_migration::{
     Choice, NamePattern, Notes, PromoteOptions, Promoted, Wanted, choose_mirrors, fail_over,
-    promote,
+    failover_risks, promote,
 };
 use thalweg_operations::failure::Failure;
-use thalweg_operations::migration::{CopyState, MirrorStatus};
-use thalweg_operations::values::{self, count};
+use thalweg_operations::migration::MirrorStatus;
+use thalweg_operations::values;
 
 use super::options::{SourceArgs, with_copiers};
-use super::status;
 use crate::confirm::ask;
 use crate::connect::Connect;
 use crate::console::Console;
@@ -102,9 +101,7 @@ impl PromoteArgs {
         } else if mirrors.is_empty() {
             Promoted { forced: true, ..Promoted::default() }
         } else {
-            let mut promoted = fail_over(&admin, &mirrors).await?;
-            promoted.warnings = [risks(&mirrors), promoted.warnings].concat();
-            promoted
+            fail_over(&admin, &mirrors).await?
         };
         print(&promoted, console)?;
         promoted.loss.map_or(Ok(()), |loss| Err(Failure::failed(loss)))
@@ -120,56 +117,12 @@ fn names(topics: &[String]) -> String {
 
 fn question(mirrors: &[MirrorStatus], is_forced: bool) -> String {
     let topics = names(&mirrors.iter().map(|it| it.topic.clone()).collect::<Vec<_>>());
-    let warnings = if is_forced { risks(mirrors) } else { Vec::new() };
+    let warnings = if is_forced { failover_risks(mirrors) } else { Vec::new() };
     let mut lines: Vec<_> = warnings.iter().map(|text| format!("warning: {text}")).collect();
     lines.push(format!(
         "The copying of {topics} ends for good, and producers can write here. Promote?"
     ));
     lines.join("\n")
-}
-
-/// The warnings of a failover from the copier's reports, which the promotion deletes.
-fn risks(mirrors: &[MirrorStatus]) -> Vec<String> {
-    let mut warnings = vec![loss(mirrors)];
-    for MirrorStatus { topic, state, problem, .. } in mirrors {
-        if let Some(problem) = problem {
-            // A report may advise deleting the mirror, which may now be the only copy.
-            warnings.push(format!(
-                "topic {topic} may differ from its source, but do not delete it after a failover; \
-                 the copier's last report was: {problem}"
-            ));
-        } else if *state == CopyState::Unverified {
-            warnings.push(format!(
-                "topic {topic} is unverified, so it may have keys that its source has deleted"
-            ));
-        }
-    }
-    warnings
-}
-
-/// The records that a failover leaves behind, as far as the target knows.
-fn loss(mirrors: &[MirrorStatus]) -> String {
-    let unknown =
-        mirrors.iter().filter(|mirror| mirror.state.is_stopped() || mirror.lag_records.is_none());
-    let unknown: Vec<_> = unknown.map(|it| it.topic.clone()).collect();
-    let lag: i64 = mirrors.iter().filter_map(|it| it.lag_records).sum();
-    let age_ms = mirrors.iter().map(|it| it.report_age_ms).collect::<Option<Vec<_>>>();
-    let known = age_ms.and_then(|ages| ages.into_iter().max()).map_or_else(
-        || "no copier has reported about some of the topics".to_owned(),
-        |ms| {
-            if !unknown.is_empty() {
-                return format!("the number of missing records is unknown for {}", names(&unknown));
-            }
-            format!(
-                "{} ago, the mirrors were {} behind",
-                status::time(Some(ms)),
-                count(lag, "record")
-            )
-        },
-    );
-    format!(
-        "a failover loses the records that are not copied, and aborts open transactions; {known}"
-    )
 }
 
 fn print(promoted: &Promoted, console: &mut Console) -> Result<(), Failure> {

@@ -1,5 +1,77 @@
-//! The codes of `thalweg migrate promote`.
+//! The codes of `thalweg migrate promote`. Its verdict also has codes of `verify`.
 
 use crate::code::codes;
 
-codes! {}
+codes! {
+    /// A high watermark proves nothing, because a leader may have acknowledged records above it.
+    /// The command waits for the log ends of all in-sync replicas.
+    UNPROVEN_END = "unproven-end", Unknown, RefuseWithout("--accept-unproven"),
+        "the source's end of partition {partition} of topic {topic} is unproven{others}: {cause}",
+        "; --accept-unproven promotes without that evidence";
+    /// The source has got a wanted topic while the command ran.
+    LATE_MIRROR = "late-mirror", Lost, RefuseWithout("--exclude"),
+        "topic {topic} has got its mirror meanwhile",
+        "; stop its producers, and repeat the command";
+    /// The command also makes the audit of `migrate verify`. A wanted topic without a mirror, or a
+    /// group that differs, prevents the promotion. Records that are left in the source of a wanted
+    /// topic end it with exit code 1. Any other difference is this warning.
+    OTHER_DIFFERENCE = "other-difference", Lost, Warn, "{difference}", "";
+    /// The copiers run with `--skip groups`.
+    GROUPS_SKIPPED = "groups-skipped", Lost, Warn,
+        "no group is copied, because the copiers skip groups", "";
+    /// The group gets only its offsets in the other topics.
+    GROUP_PARTLY_COPIED = "group-partly-copied", Lost, Warn,
+        "group {group} does not get its offsets in topic {topic}, which has no running mirror", "";
+    /// The group still runs in the source, in a topic that stays a mirror.
+    GROUP_OUTRUNS_MIRROR = "group-outruns-mirror", Lost, Warn,
+        "group {group} does not get its last offsets, because the mirror of topic {topic} has not \
+         caught up",
+        "";
+    /// The source tells only the queue's start offsets, as Kafka does.
+    JOBS_REPEATED = "jobs-repeated", Lost, Warn,
+        "queue {group} delivers the records again that were acknowledged above its start offsets",
+        "";
+    /// A failover does not ask the source, so only the copier's last report tells the loss.
+    FAILOVER = "failover", Unknown, RefuseWithout("--force"),
+        "a failover loses the records that are not copied, and aborts open transactions; {lag}", "";
+    /// The report may advise deleting the mirror, which may now be the only copy.
+    MIRROR_HAD_PROBLEM = "mirror-had-problem", Unknown, RefuseWithout("--force"),
+        "topic {topic} may differ from its source, but do not delete it after a failover; the \
+         copier's last report was: {problem}",
+        "";
+    /// The mirror of a compacted topic may have missed a tombstone.
+    UNVERIFIED = "unverified", Unknown, RefuseWithout("--force"),
+        "topic {topic} is unverified, so it may have keys that its source has deleted", "";
+    /// A failover repeats the findings of the copier's last audit, or says why it cannot read them.
+    STORED_FINDING = "stored-finding", Unknown, Warn, "{cause}", "";
+    /// The source did not prove its ends once more after the promotion. Run `migrate verify`.
+    GROWTH_UNCHECKED = "growth-unchecked", Unknown, Warn,
+        "{subjects} may have grown in the source: {cause}", "";
+    /// The audit after the promotion has failed. Run `migrate verify`.
+    STATUS_OUTDATED = "status-outdated", Unknown, Warn,
+        "`thalweg migrate status` may be outdated: {cause}", "";
+    /// The seal takes one offset. Other clients skip it.
+    SEAL = "seal", Proven, Warn,
+        "partitions that had idempotent producers now end with a control record; the Reader of \
+         kafka-go returns it as a message, as it does the markers of transactions",
+        "";
+    /// The topics are writable, but a copier would not remember that after their deletion.
+    UNRECORDED = "unrecorded", Proven, Warn,
+        "the promotion is not recorded until a copier runs: {cause}", "";
+    /// The group `thalweg-migrate` keeps its offsets in the promoted topics.
+    REPORTS_KEPT = "reports-kept", Proven, Warn,
+        "the copier's reports are not deleted: {cause}", "";
+    /// Two registries must not write the same topic.
+    REGISTRY_MOVED = "registry-moved", Proven, Warn,
+        "the built-in registry now owns _schemas",
+        ": stop the old registry, and give the serializers the new URL. To run the old registry on \
+         this cluster instead, first run `thalweg topic alter _schemas --config \
+         schema.registry=false`";
+    /// The built-in registry has found a fault in the copied schemas, or could not be asked.
+    REGISTRY_FAULT = "registry-fault", Unknown, Warn, "{fault}", "";
+    /// A queue cannot write dead letters to a mirror.
+    LETTERS_READ_ONLY = "letters-read-only", Proven, Warn,
+        "topic {topic} is still a read-only mirror, so the dead jobs of queue {group} stay \
+         unfinished",
+        "; promote it, too";
+}

@@ -4,7 +4,7 @@
 //! `promote` first waits until the mirrors are complete, and afterwards checks that the source has
 //! got nothing new meanwhile. `fail_over` does neither, so it works without the source.
 
-use std::collections::BTreeMap;
+use std::collections::HashSet;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
@@ -12,18 +12,20 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::Admin;
 use thalweg_operations::Failure;
-use thalweg_operations::migration::{
-    Change, Finding, MigrationState, MirrorStatus, Skipped, Subject, mirror_source,
-};
+use thalweg_operations::migration::{self, Change, MigrationState, MirrorStatus, mirror_source};
 use thalweg_operations::queues::find_letter_topic;
 use thalweg_operations::schemas::fault_warnings;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_verdicts::{Ruling, Verdict};
 use tokio::time::timeout;
 
-use super::waiting::{PromoteOptions, Ready, await_readiness, late_mirror};
-use crate::audit::{has_grown, run_audit};
+use super::verdict::{
+    Aftermath, Audited, LastLook, after_promotion, consequences, failover, last_audit,
+    stored_findings,
+};
+use super::waiting::{PromoteOptions, Ready, await_readiness};
+use crate::audit::run_audit;
 use crate::inventory::{Inventory, Origin, Role};
-use crate::mirrors::missing_beginning;
 use crate::notes::Notes;
 use crate::promotions::PromotedTopic;
 use crate::rounds::forget_reports;
@@ -32,12 +34,7 @@ use crate::source::{Boundary, Source};
 /// A coordinator that is down must not hold up the result of a promotion for long.
 const QUEUE_SEARCH_MAX: Duration = Duration::from_secs(15);
 
-const SEAL_WARNING: &str = "partitions that had idempotent producers now end with a control \
-    record; the Reader of kafka-go returns it as a message, as it does the markers of transactions";
-
-const REGISTRY_WARNING: &str = "the built-in registry now owns _schemas: stop the old registry, and give the serializers \
-    the new URL. To run the old registry on this cluster instead, first run \
-    `thalweg topic alter _schemas --config schema.registry=false`";
+const FORCED: &[&str] = &["--force"];
 
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub struct Promoted {
@@ -53,21 +50,34 @@ pub struct Promoted {
     pub loss: Option<String>,
 }
 
+impl Promoted {
+    fn new(promoted: Vec<String>, ruling: Ruling) -> Self {
+        let Ruling { refusals, mut warnings } = ruling;
+        // The copier's reports and its stored findings may tell of the same loss.
+        let mut printed = HashSet::new();
+        warnings.retain(|warning| printed.insert(warning.clone()));
+        let loss = (!refusals.is_empty()).then(|| refusals.join("\n"));
+        Self { promoted, warnings, loss, ..Self::default() }
+    }
+}
+
+/// The warnings that are known before a failover.
+pub fn failover_risks(mirrors: &[MirrorStatus]) -> Vec<String> {
+    failover(mirrors).rule(FORCED).warnings
+}
+
 /// Promotes without a look at the source.
 pub fn fail_over<'a>(
     admin: &'a Admin,
     mirrors: &'a [MirrorStatus],
 ) -> LocalBoxFuture<'a, Result<Promoted, Failure>> {
     Box::pin(async move {
-        let mut promoted = Promoted { forced: true, ..make_writable(admin, mirrors).await? };
-        match thalweg_operations::migration::findings(admin).await {
-            Ok(mut findings) => {
-                findings.retain(|finding| !promoted.warnings.contains(&finding.message));
-                promoted.warnings.extend(findings.into_iter().map(|it| it.message));
-            }
-            Err(failure) => promoted.warnings.push(failure.into_text()),
-        }
-        Ok(promoted)
+        let mut verdict = failover(mirrors);
+        let topics = make_writable(admin, mirrors, &mut verdict).await?;
+        let stored = migration::findings(admin).await.map_err(Failure::into_text);
+        let messages = stored.map(|all| all.into_iter().map(|finding| finding.message).collect());
+        verdict.extend(stored_findings(messages));
+        Ok(Promoted { forced: true, ..Promoted::new(topics, verdict.rule(FORCED)) })
     })
 }
 
@@ -83,17 +93,16 @@ pub fn promote<'a>(
     Box::pin(async move {
         let topics: Vec<_> = mirrors.iter().map(|it| it.topic.clone()).collect();
         let ready = await_readiness(admin, source, &topics, options, notes).await?;
-        let mut promoted = make_writable(admin, mirrors).await?;
-        look_again(source, &ready, &mut promoted).await;
-        promoted.groups = ready.groups;
-        promoted.warnings.retain(|warning| !ready.warnings.contains(warning));
-        promoted.warnings.extend(ready.warnings);
-        promoted.loss = promoted.loss.or(ready.loss);
-        let stored = audit_again(admin, source, &topics, options, &mut promoted).await;
-        promoted.warnings.extend(stored.err().map(|failure| {
-            format!("`thalweg migrate status` may be outdated: {}", failure.into_text())
-        }));
-        Ok(promoted)
+        let mut verdict = Verdict::default();
+        let promoted = make_writable(admin, mirrors, &mut verdict).await?;
+        verdict.extend(look_again(source, &ready).await);
+        verdict.extend(ready.accepted);
+        verdict.extend(ready.unproven);
+        verdict.extend(ready.records_left);
+        let audited = audit_again(admin, source, &topics, options, &mut verdict).await;
+        verdict.extend(last_audit(audited.map_err(Failure::into_text)));
+        let ruling = verdict.rule(options.given());
+        Ok(Promoted { groups: ready.groups, ..Promoted::new(promoted, ruling) })
     })
 }
 
@@ -104,64 +113,39 @@ async fn audit_again(
     source: &Source,
     topics: &[String],
     options: &PromoteOptions,
-    promoted: &mut Promoted,
+    verdict: &mut Verdict,
 ) -> Result<(), Failure> {
     let mut inventory = Inventory::take(admin, source).await?;
     let audit = run_audit(admin, source, &inventory, &options.scope).await.complete()?;
-    let is_left = |finding: &&Finding| {
-        finding.subject == Subject::Topic
-            && finding.is_difference
-            && options.wanted.has(&finding.name)
-    };
-    let left = audit.findings.iter().find(is_left).map(|finding| finding.message.clone());
-    let left = left.or_else(|| late_mirror(&inventory, &options.wanted, topics));
-    promoted.loss = promoted.loss.take().or(left);
+    let wanted = &options.wanted;
+    let audited = Audited { wanted, topics, inventory: &inventory, audit: &audit.verdict };
+    verdict.extend(audited.topics_left());
     audit.store(admin, source.cluster_id(), &mut inventory.state).await
 }
 
-/// Finds the records that the source has got during the promotion, and those that only the mirror
-/// has deleted.
-async fn look_again(source: &Source, ready: &Ready, promoted: &mut Promoted) {
+async fn look_again(source: &Source, ready: &Ready) -> Verdict {
     let ends = ready.ends_now(source).await;
     let starts = source.offsets(&ready.partitions, Boundary::Start).await;
-    let mut grown: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    let mut doubt = None;
-    let partitions =
-        ready.partitions.iter().zip(&ready.readiness).zip(ends.into_iter().zip(starts));
-    for (((topic, partition), before), (end, source_start)) in partitions {
-        match end {
-            Ok(end) if end > before.source_end => grown.entry(topic).or_default().push(format!(
-                "partition {partition} from offset {} to {}",
-                before.source_end,
-                end.plus(-1)
-            )),
-            Ok(_) => {}
-            Err(cause) => {
-                doubt = Some(format!("topic {topic} may have grown in the source: {cause}"));
-            }
-        }
-        let starts = before.progress.mirror.zip(source_start.ok());
-        let missing =
-            starts.and_then(|(mirror, theirs)| missing_beginning(mirror.log_start, theirs));
-        let missing =
-            missing.map(|missing| format!("topic {topic}, partition {partition}: {missing}"));
-        promoted.warnings.extend(missing);
-    }
-    promoted.warnings.extend(doubt);
-    let losses: Vec<_> =
-        grown.into_iter().map(|(topic, ranges)| has_grown(topic, ranges)).collect();
-    promoted.loss = (!losses.is_empty()).then(|| losses.join("\n"));
+    let before = ready.partitions.iter().zip(&ready.readiness);
+    let now = ends.into_iter().zip(starts);
+    let looks = before.zip(now).map(|((partition, before), (source_end, start))| LastLook {
+        partition,
+        before,
+        source_end,
+        source_start: start.ok(),
+    });
+    after_promotion(looks.collect())
 }
 
-async fn make_writable(admin: &Admin, mirrors: &[MirrorStatus]) -> Result<Promoted, Failure> {
-    let mut promoted = Promoted::default();
+/// Returns the topics in the order of their promotion, and adds the consequences to the verdict.
+async fn make_writable(
+    admin: &Admin,
+    mirrors: &[MirrorStatus],
+    verdict: &mut Verdict,
+) -> Result<Vec<String>, Failure> {
+    let mut promoted = Vec::new();
     if mirrors.is_empty() {
         return Ok(promoted);
-    }
-    promoted.warnings.push(SEAL_WARNING.to_owned());
-    for mirror in mirrors.iter().filter(|mirror| mirror.skipped_records > 0) {
-        let sentence = Skipped::sentence(mirror.skipped_records);
-        promoted.warnings.push(format!("topic {}: {sentence}", mirror.topic));
     }
     // The schemas come last, because the producers of other topics may still register schemas in
     // the source.
@@ -174,42 +158,41 @@ async fn make_writable(admin: &Admin, mirrors: &[MirrorStatus]) -> Result<Promot
             let hint = "hint: some topics may be promoted; the same command finishes the others";
             Failure::from(error).map_text(|text| format!("{text}\n  {hint}"))
         })?;
-        promoted.promoted.extend(names);
+        promoted.extend(names);
     }
-    promoted.warnings.extend(store_ends(admin, mirrors).await.err().map(|failure| {
-        format!("the promotion is not recorded until a copier runs: {}", failure.into_text())
-    }));
+    let unrecorded = store_ends(admin, mirrors).await.err().map(Failure::into_text);
+    let mut aftermath = Aftermath { unrecorded, ..Aftermath::default() };
     if mirrors.iter().any(|mirror| mirror.topic == SCHEMAS_TOPIC) {
-        promoted.warnings.push(REGISTRY_WARNING.to_owned());
-        promoted.warnings.extend(fault_warnings(admin).await);
+        aftermath.registry_faults = fault_warnings(admin).await;
     }
     for mirror in mirrors {
         if let Err(failure) = forget_reports(admin, &mirror.topic, mirror.partitions).await {
-            promoted
-                .warnings
-                .push(format!("the copier's reports are not deleted: {}", failure.into_text()));
+            aftermath.reports_kept = Some(failure.into_text());
             break;
         }
     }
-    _ = timeout(QUEUE_SEARCH_MAX, Box::pin(warn_of_letter_mirrors(admin, &mut promoted))).await;
+    let search = find_letter_mirrors(admin, &promoted, &mut aftermath.letter_mirrors);
+    _ = timeout(QUEUE_SEARCH_MAX, Box::pin(search)).await;
+    verdict.extend(consequences(mirrors, aftermath));
     Ok(promoted)
 }
 
-/// Names the visible queues of the promoted topics that cannot write their dead letters yet.
-async fn warn_of_letter_mirrors(admin: &Admin, promoted: &mut Promoted) {
+/// Finds the visible queues of the promoted topics that cannot write their dead letters yet.
+async fn find_letter_mirrors(
+    admin: &Admin,
+    promoted: &[String],
+    found: &mut Vec<(String, String)>,
+) {
     let Ok((_, queues)) = admin.list_groups_and_queues(&[]).await else { return };
     for queue in queues {
         if let Ok(Some(topic)) = find_letter_topic(admin, &queue).await
-            && !promoted.promoted.contains(&topic)
+            && !promoted.contains(&topic)
             && let Ok(described) = admin.describe_topic_metadata(&topic).await
             && mirror_source(&described).is_some()
             && let Ok(group) = admin.describe_group(&queue).await
-            && group.offsets.iter().any(|read| promoted.promoted.contains(&read.name))
+            && group.offsets.iter().any(|read| promoted.contains(&read.name))
         {
-            promoted.warnings.push(format!(
-                "topic {topic} is still a read-only mirror, so the dead jobs of queue {queue} stay \
-                 unfinished; promote it, too"
-            ));
+            found.push((queue, topic));
         }
     }
 }

@@ -3,8 +3,11 @@
 mod choosing;
 mod evidence;
 mod finishing;
+#[cfg(test)]
+mod tests;
+mod verdict;
 mod waiting;
 
 pub use choosing::{Wanted, choose_mirrors};
-pub use finishing::{Promoted, fail_over, promote};
+pub use finishing::{Promoted, fail_over, failover_risks, promote};
 pub use waiting::PromoteOptions;

@@ -18,19 +18,20 @@ use std::time::Duration;
 use thalweg_client::{Admin, Offset};
 use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
-use thalweg_operations::migration::{Finding, Subject};
 use thalweg_operations::{Failure, FailureKind, values};
+use thalweg_verdicts::{Subject, Verdict};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::choosing::Wanted;
 use super::evidence::{self, Evidence, Minimums, Partition};
-use crate::audit::{Audit, RIGHTS, run_audit};
+use super::verdict::{Audited, inexact_groups, unproven_ends};
+use crate::audit::{Audit, run_audit};
 use crate::context::Context;
 use crate::copier::Copier;
-use crate::inventory::{Action, Inventory, of_source};
+use crate::inventory::{Inventory, of_source};
 use crate::mirrors::Slot;
 use crate::notes::{Notes, WaitNotes};
-use crate::options::{CopyOptions, NamePattern, Scope};
+use crate::options::{CopyOptions, Scope};
 use crate::plan::{Obstacle, Promotion, PromotionStep, Readiness};
 use crate::rounds::{Demand, GroupCopy};
 use crate::source::Source;
@@ -48,6 +49,13 @@ pub struct PromoteOptions {
     pub accepts_unproven: bool,
 }
 
+impl PromoteOptions {
+    /// The options that accept findings.
+    pub(super) const fn given(&self) -> &'static [&'static str] {
+        if self.accepts_unproven { &["--accept-unproven"] } else { &[] }
+    }
+}
+
 /// The result of the wait. `readiness` has the order of `partitions`.
 #[derive(Default)]
 pub(super) struct Ready {
@@ -55,12 +63,13 @@ pub(super) struct Ready {
     pub(super) readiness: Vec<Readiness>,
     /// The groups with exactly the source's offsets.
     pub(super) groups: Vec<String>,
-    pub(super) warnings: Vec<String>,
-    /// The records that earlier promotions have left in the source, if this is the last promotion.
-    pub(super) loss: Option<String>,
+    /// The findings about groups, and those of the last audit, that do not prevent the promotion.
+    pub(super) accepted: Verdict,
+    /// The partitions without evidence.
+    pub(super) unproven: Verdict,
+    /// The records that earlier promotions have left in the source.
+    pub(super) records_left: Verdict,
     minimums: Minimums,
-    /// A sentence about the partitions without evidence.
-    unproven: Option<String>,
     accepts_unproven: bool,
 }
 
@@ -74,35 +83,22 @@ impl Ready {
         ends
     }
 
-    /// Sorts the findings of an audit. A wanted topic or a group that differs fails the promotion.
-    /// Records that are left in the source become `loss` if their topic is wanted. Other relevant
-    /// findings become warnings.
-    fn account(&mut self, findings: &[Finding], wanted: &Wanted) -> Result<(), Failure> {
-        let mut obstacles = Vec::new();
-        let mut losses = Vec::new();
-        for finding in findings {
-            let Finding { subject, name, is_difference, message } = finding;
-            match subject {
-                Subject::Topic if NamePattern::any_matches(&wanted.excluded, name) => {}
-                Subject::Topic if *is_difference && wanted.has(name) => obstacles.push(&**message),
-                Subject::Group if *is_difference => obstacles.push(message),
-                Subject::Group => {
-                    self.groups.retain(|group| group != name);
-                    self.warnings.push(message.clone());
-                }
-                Subject::Records if wanted.has(name) => losses.push(&**message),
-                Subject::Records => self.warnings.push(message.clone()),
-                Subject::List if name == RIGHTS => self.warnings.push(message.clone()),
-                _ if wanted.is_all() || wanted.has(name) => self.warnings.push(message.clone()),
-                _ => {}
+    /// Fails if the promotion would leave a wanted topic or a group behind.
+    fn account(&mut self, audited: &Audited<'_>) -> Result<(), Failure> {
+        let verdict = audited.before_promotion();
+        let refusals = verdict.rule(&[]).refusals;
+        if !refusals.is_empty() {
+            let text = format!("nothing was promoted:\n  {}", refusals.join("\n  "));
+            return Err(Failure::new(FailureKind::Conflict, text));
+        }
+        for finding in verdict.findings() {
+            if let Subject::Group(named) = &finding.subject {
+                self.groups.retain(|group| group != named);
             }
         }
-        self.loss = (!losses.is_empty()).then(|| losses.join("\n"));
-        if obstacles.is_empty() {
-            return Ok(());
-        }
-        let text = format!("nothing was promoted:\n  {}", obstacles.join("\n  "));
-        Err(Failure::new(FailureKind::Conflict, text))
+        self.accepted.extend(verdict);
+        self.records_left = audited.records_left();
+        Ok(())
     }
 }
 
@@ -113,23 +109,6 @@ async fn fill_unproven_ends(source: &Source, partitions: &[Partition], ends: &mu
     for (end, found) in open.into_iter().zip(source.leaders_ends(&asked).await) {
         *end = found.map_err(|error| error.to_string());
     }
-}
-
-/// The error if the source has a wanted topic that is neither among the `topics` of the promotion
-/// nor promoted. It may have been created while the command has asked or waited.
-pub(super) fn late_mirror(
-    inventory: &Inventory,
-    wanted: &Wanted,
-    topics: &[String],
-) -> Option<String> {
-    let topics: BTreeSet<_> = topics.iter().map(String::as_str).collect();
-    let late = inventory.actions_where(|name, action| {
-        matches!(action, Action::Follow(_)) && wanted.has(name) && !topics.contains(name)
-    });
-    let (name, _) = late.first()?;
-    Some(format!(
-        "topic {name} has got its mirror meanwhile; stop its producers, and repeat the command"
-    ))
 }
 
 pub(super) async fn await_readiness(
@@ -143,7 +122,8 @@ pub(super) async fn await_readiness(
     if topics.is_empty() {
         let inventory = Inventory::take(admin, source).await?;
         let audit = run_audit(admin, source, &inventory, &options.scope).await.complete()?;
-        ready.account(&audit.findings, &options.wanted)?;
+        let wanted = &options.wanted;
+        ready.account(&Audited { wanted, topics, inventory: &inventory, audit: &audit.verdict })?;
         return Ok(ready);
     }
     let scope = Scope { promoting: topics.to_vec(), ..options.scope.clone() };
@@ -168,9 +148,7 @@ pub(super) async fn await_readiness(
     };
     result?;
     copier.stop().await?;
-    let mut ready = waiting.ready;
-    ready.warnings.extend(ready.unproven.take());
-    Ok(ready)
+    Ok(waiting.ready)
 }
 
 struct Waiting<'a> {
@@ -215,7 +193,12 @@ impl Waiting<'_> {
                     }
                     match self.commit_groups(&mut round).await {
                         Ok((inventory, audit)) => {
-                            self.check_nothing_is_left(&inventory, &audit)?;
+                            self.ready.account(&Audited {
+                                wanted: &self.options.wanted,
+                                topics: self.topics,
+                                inventory: &inventory,
+                                audit: &audit.verdict,
+                            })?;
                             promotion.groups_committed();
                         }
                         Err(failure) => {
@@ -229,19 +212,6 @@ impl Waiting<'_> {
         }
     }
 
-    /// Fails if the promotion would leave a wanted topic or a group behind.
-    fn check_nothing_is_left(
-        &mut self,
-        inventory: &Inventory,
-        audit: &Audit,
-    ) -> Result<(), Failure> {
-        if let Some(late) = late_mirror(inventory, &self.options.wanted, self.topics) {
-            let text = format!("nothing was promoted: {late}");
-            return Err(Failure::new(FailureKind::Conflict, text));
-        }
-        self.ready.account(&audit.findings, &self.options.wanted)
-    }
-
     async fn commit_groups(
         &mut self,
         round: &mut GroupCopy,
@@ -250,8 +220,7 @@ impl Waiting<'_> {
         let inventory = self.copier.run_topics().await?;
         let Context { admin, source, options, .. } = &**self.copier.context();
         if options.scope.skips_groups() {
-            self.ready.warnings =
-                vec!["no group is copied, because the copiers skip groups".to_owned()];
+            self.ready.accepted = inexact_groups(None);
         } else {
             let promoted =
                 inventory.promoted.keys().filter(|name| inventory.has_promoted_topic(name));
@@ -259,7 +228,7 @@ impl Waiting<'_> {
             let copied =
                 round.run(Demand::Promotion { topics: self.topics, promoted: &promoted }).await?;
             self.ready.groups = copied.exact;
-            self.ready.warnings = copied.warnings;
+            self.ready.accepted = inexact_groups(Some(copied.inexact.as_slice()));
         }
         let audit = run_audit(admin, source, &inventory, &options.scope).await.complete()?;
         Ok((inventory, audit))
@@ -280,13 +249,11 @@ impl Waiting<'_> {
         let (partitions, slots): (Vec<_>, Vec<_>) =
             slots(context, self.topics)?.into_iter().unzip();
         let mut ends = evidence::gather(&context.source, &partitions, &self.ready.minimums).await;
-        self.ready.unproven = unproven(&partitions, &ends);
-        if let Some(unproven) = &self.ready.unproven {
-            if !self.options.accepts_unproven {
-                return Ok(Err(format!(
-                    "{unproven}; --accept-unproven promotes without that evidence"
-                )));
-            }
+        self.ready.unproven = unproven_ends(&partitions, &ends);
+        if let Some(reason) = self.ready.unproven.rule(self.options.given()).refusals.pop() {
+            return Ok(Err(reason));
+        }
+        if !self.ready.unproven.findings().is_empty() {
             fill_unproven_ends(&context.source, &partitions, &mut ends).await;
         }
         let ends: Vec<Offset> = match ends.into_iter().collect() {
@@ -305,19 +272,6 @@ impl Waiting<'_> {
         self.ready.readiness = readiness;
         Ok(Ok(()))
     }
-}
-
-fn unproven(partitions: &[Partition], ends: &[Evidence]) -> Option<String> {
-    let mut causes =
-        partitions.iter().zip(ends).filter_map(|(at, end)| Some((at, end.as_ref().err()?)));
-    let ((topic, partition), cause) = causes.next()?;
-    let others = match causes.count() {
-        0 => String::new(),
-        count => format!(", like that of {}", values::count(count, "other partition")),
-    };
-    Some(format!(
-        "the source's end of partition {partition} of topic {topic} is unproven{others}: {cause}"
-    ))
 }
 
 /// Fails if a partition will never be ready.

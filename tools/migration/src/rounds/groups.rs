@@ -65,7 +65,19 @@ pub(crate) enum Demand<'a> {
 pub(crate) struct CopiedGroups {
     /// The groups without members whose offsets are exactly those of the source.
     pub(crate) exact: Vec<String>,
-    pub(crate) warnings: Vec<String>,
+    /// The other groups that concern a promotion.
+    pub(crate) inexact: Vec<(String, Shortfall)>,
+}
+
+/// The reason why a group does not continue exactly where it is in the source.
+#[derive(Clone, Debug)]
+pub(crate) enum Shortfall {
+    /// The group has offsets in this topic, which has no running mirror.
+    NoMirror(String),
+    /// The mirror of this topic has not reached the group's offsets.
+    MirrorBehind(String),
+    /// A queue has got only its start offsets.
+    NoEntries,
 }
 
 impl Demand<'_> {
@@ -158,7 +170,7 @@ struct Pass<'a> {
     /// The groups with offsets in mirrors.
     copied: BTreeSet<String>,
     /// The groups that do not continue exactly where they are in the source, some with the reason.
-    inexact: BTreeMap<String, Option<String>>,
+    inexact: BTreeMap<String, Option<Shortfall>>,
     /// The first failure of each group.
     failures: BTreeMap<String, String>,
     /// The entries of the source's queues.
@@ -209,7 +221,8 @@ impl GroupCopy {
         }
         Figures::stamp(&context.figures.group_round_at);
         let exact = pass.copied.into_iter().filter(|it| !pass.inexact.contains_key(it)).collect();
-        Ok(CopiedGroups { exact, warnings: pass.inexact.into_values().flatten().collect() })
+        let inexact = pass.inexact.into_iter().filter_map(|(group, why)| Some((group, why?)));
+        Ok(CopiedGroups { exact, inexact: inexact.collect() })
     }
 
     /// Stores the partitions that get their first copy, and removes the stored offsets that the
@@ -415,19 +428,12 @@ impl<'a> Pass<'a> {
         if let Some(GroupOffset { topic, .. }) = left_behind {
             let is_copied =
                 read.offsets.iter().any(|offset| self.partitions.ids.contains_key(&offset.topic));
-            let reason = format!(
-                "group {name} does not get its offsets in topic {topic}, which has no running \
-                 mirror"
-            );
+            let reason = Shortfall::NoMirror(topic.clone());
             self.inexact.insert(name.clone(), is_copied.then_some(reason));
         } else if group.kind == GroupKind::Share
             && !queues::copies_entries(self.context, read).await?
         {
-            let reason = format!(
-                "queue {name} delivers the records again that were acknowledged above its start \
-                 offsets"
-            );
-            self.inexact.insert(name.clone(), wanted.map(|_| reason));
+            self.inexact.insert(name.clone(), wanted.map(|_| Shortfall::NoEntries));
         }
         Ok(())
     }
@@ -570,13 +576,12 @@ impl<'a> Pass<'a> {
         if self.demand.is_exact() {
             for (group, at) in &result.inexact {
                 let topic = self.partitions.names.get(at).map_or("", TopicName::as_str);
-                let cause = format!("the mirror of topic {topic} has not caught up");
                 // A group that goes on in the source does not move with this promotion.
                 if self.demand.is_promotion() && self.running_there.contains(group) {
-                    let warning =
-                        format!("group {group} does not get its last offsets, because {cause}");
-                    self.inexact.insert(group.clone(), Some(warning));
+                    let reason = Shortfall::MirrorBehind(topic.to_owned());
+                    self.inexact.insert(group.clone(), Some(reason));
                 } else {
+                    let cause = format!("the mirror of topic {topic} has not caught up");
                     self.failures.insert(group.clone(), cause);
                 }
             }

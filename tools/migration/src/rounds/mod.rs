@@ -14,7 +14,7 @@ mod topics;
 
 pub(crate) use access::{adds_access, copy_rules, read_rules, revoke_rights};
 pub(crate) use audits::repeat_audits;
-pub(crate) use groups::{Demand, GroupCopy};
+pub(crate) use groups::{Demand, GroupCopy, Shortfall};
 pub(crate) use keys::compare_unverified;
 pub(crate) use leaders::follow_leaders;
 pub(crate) use queues::digest;
