@@ -16,8 +16,6 @@
 //! looked up in the source, behind its predecessor. A group continues behind the first copy of the
 //! last record that it has read. A *foreign* record is in the source, and nowhere in the log here.
 
-mod logs;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::atomic::AtomicU64;
@@ -32,7 +30,7 @@ use thalweg_operations::{Failure, FailureKind, values};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{TopicId, TopicPartition};
 
-use self::logs::{BothLogs, Matches};
+use super::logs::{BothLogs, Matches};
 use crate::audit::{find_hidden, reach};
 use crate::compare::Place;
 use crate::inventory::{Action, Inventory, Role, of_source};
@@ -151,7 +149,7 @@ impl Returned {
              source\n  hint: while MirrorMaker runs, write their values or tombstones to this \
              partition here; `thalweg migrate back check --output json` lists the keys; the \
              search ends after {} of them",
-            values::grouped(logs::DIFFERING_MAX)
+            values::grouped(super::logs::DIFFERING_MAX)
         ))
     }
 }
