@@ -2,12 +2,17 @@
 //!
 //! A *lost range* is a batch without records that stands for offsets whose records were damaged.
 
+use std::ops::Range;
+
 use bytes::Bytes;
+use thalweg_operations::failure::Failure;
 use thalweg_protocol::batch::{BatchHeader, BatchReader};
+use thalweg_verdicts::{Fingerprint, History};
 
 use super::manifest::Partition;
 use super::progress::Progress;
 use super::segment::{check_batch, headers};
+use super::verdict::{self, PartitionName};
 
 /// The batches of one fetch.
 pub(super) struct Added {
@@ -51,34 +56,33 @@ pub(super) fn contradicts(copied: &BatchHeader, current: &BatchHeader) -> bool {
     let origin = |header: &BatchHeader| {
         (header.base_offset, header.last_offset_delta, header.producer, header.base_sequence)
     };
-    let is_as_written = |header: &BatchHeader| {
-        header.record_count > header.last_offset_delta && !header.attributes.has_delete_horizon()
+    let fingerprint = |header: &BatchHeader| {
+        let is_as_written = header.record_count > header.last_offset_delta
+            && !header.attributes.has_delete_horizon();
+        Fingerprint { epoch: None, checksum: is_as_written.then_some(header.crc) }
     };
-    let is_comparable = is_as_written(copied) && is_as_written(current);
-    origin(copied) != origin(current) || (is_comparable && copied.crc != current.crc)
+    origin(copied) != origin(current)
+        || fingerprint(copied).compare(fingerprint(current)) == History::Parted
 }
 
-/// Names the ranges from `log_start` on that `--skip-damaged` has left out of the partition `name`.
-/// Returns whether there are any.
+/// The lost ranges among the batches, from `log_start` on.
+pub(super) fn lost_ranges(log_start: i64, batches: &Bytes) -> Vec<Range<i64>> {
+    let lost = headers(batches).filter(|header| header.attributes.is_lost());
+    lost.map(|header| header.base_offset.get().max(log_start)..header.next_offset().get())
+        .filter(|range| !range.is_empty())
+        .collect()
+}
+
+/// Warns of the [`lost_ranges`], and returns whether there are any.
 pub(super) fn warn_of_lost_ranges(
-    name: &str,
+    name: PartitionName<'_>,
     log_start: i64,
     batches: &Bytes,
     progress: &Progress,
-) -> bool {
-    let mut has_any = false;
-    for header in headers(batches).filter(|header| header.attributes.is_lost()) {
-        let first = header.base_offset.get().max(log_start);
-        let last = header.last_offset().get();
-        if first <= last {
-            has_any = true;
-            progress.note(&format!(
-                "warning: {name}: the backup lacks offsets {first} to {last}, which were damaged in the cluster; \
-                 if they are repaired there, back up into a new folder"
-            ));
-        }
-    }
-    has_any
+) -> Result<bool, Failure> {
+    let ranges = lost_ranges(log_start, batches);
+    verdict::enforce(&verdict::of_lost_ranges(name, &ranges), &[], |line| progress.note(line))?;
+    Ok(!ranges.is_empty())
 }
 
 #[cfg(test)]

@@ -1,6 +1,5 @@
 //! A backup in an object store. A store has no locks and cannot append. So conditional writes keep
-//! two *runs* (executions of `backup create`) apart, and each line of the *journal*, which lists
-//! the complete files of unfinished runs, is an object.
+//! two [runs](super::copy::Run) apart, and each line of the [journal](super::journal) is an object.
 //!
 //! 1. A run *claims* the next number: it adds that number to the manifest's file, if the file is
 //!    still the version that it read.

@@ -1,8 +1,7 @@
 //! Copies one partition into a backup: the batches that the former run lacks, or the whole log.
 //!
-//! A *run* is one execution of `backup create`. The *former* run is the last complete run, whose
-//! manifest this run replaces. `Run::copy` keeps the former files that still match the log, adds
-//! those of unfinished runs, and fetches the rest.
+//! [`Run::copy`] keeps the former files that still match the log, adds those of unfinished runs,
+//! and fetches the rest.
 //!
 //! ```text
 //!     cluster:           40 41 42 43 44 45 46 47 48 | 49 50
@@ -36,9 +35,10 @@ use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::batch::{Attributes, BatchHeader, BatchReader, cut_below, offsets_only};
+use thalweg_verdicts::Verdict;
 use tokio::task::JoinHandle;
 
-use super::batches::{advance, contradicts, warn_of_lost_ranges};
+use super::batches::{advance, contradicts, lost_ranges};
 use super::folder::Folder;
 use super::journal::{Entry, Journal};
 use super::manifest::{Partition, Segment, Topic};
@@ -46,6 +46,7 @@ use super::medium::FileError;
 use super::merge::{first_to_merge, merge};
 use super::progress::Progress;
 use super::segment::{SegmentWriter, check_size, ends_with, headers, last_headers, read_segment};
+use super::verdict::{self, LogFacts, PartitionName, ReuseFacts};
 use crate::runtime::Runtime;
 
 /// The size of one fetch.
@@ -62,7 +63,8 @@ const COMPARED_REMOTE_OFFSETS: i64 = 16;
 /// How often a copy may begin, if the log changes under it.
 const ATTEMPTS_MAX: usize = 5;
 
-/// One run of `backup create`.
+/// A *run* is one execution of `backup create`. The *former* run is the last complete run, whose
+/// manifest this run replaces.
 pub(super) struct Run<'a> {
     pub(super) number: u32,
     pub(super) admin: Admin,
@@ -70,9 +72,8 @@ pub(super) struct Run<'a> {
     pub(super) folder: &'a Folder,
     pub(super) journal: &'a Journal<'a>,
     pub(super) progress: &'a Progress,
-    /// Whether records that the cluster has lost may leave the backup.
-    pub(super) prunes: bool,
-    pub(super) skips_damaged: bool,
+    /// The options that accept findings.
+    pub(super) given_options: &'a [&'a str],
 }
 
 /// A partition to copy.
@@ -100,8 +101,8 @@ enum Comparison {
     /// No batch contradicts the log.
     Consistent,
     Replaced,
-    /// The log cannot be read at present.
-    Unreadable,
+    /// The log cannot be read at present, for this reason.
+    Unreadable(String),
 }
 
 type Fetch = JoinHandle<Result<StoredBatches, AdminError>>;
@@ -122,6 +123,10 @@ impl Source<'_> {
 
     pub(super) const fn at(&self) -> TopicPartition {
         TopicPartition::new(self.topic.id, self.described.partition)
+    }
+
+    pub(super) fn name(&self) -> PartitionName<'_> {
+        PartitionName::new(self.topic, self.described.partition)
     }
 
     const fn position(&self, offset: i64, last_epoch: LeaderEpoch) -> BatchPosition {
@@ -146,15 +151,25 @@ impl Run<'_> {
             let start = self.first_to_copy(source, log_start)?;
             let end = self.find(source, OffsetQuery::Latest)?;
             let leader_epoch = source.described.leader_epoch.get();
-            self.warn_of_uncopied_deletion(source, log_start);
-            let kept = self.kept(source, start, end)?.filter(|_| !is_compacted);
-            let kept = kept.map(|kept| self.merged(source, kept)).transpose()?.flatten();
-            let mut copy = kept.unwrap_or_else(|| Partition::empty(start, leader_epoch));
-            self.warn_of_kept_lost_ranges(source, &copy)?;
+            let mut reuse = ReuseFacts::default();
+            let log = LogFacts {
+                name: source.name(),
+                former: source.former,
+                log_start,
+                wanted: start..end,
+                is_without_remote: source.is_without_remote,
+                is_replaced: self.is_former_replaced(source, start..end, &mut reuse)?,
+            };
+            self.enforce(&log.verdict())?;
+            let kept = log.kept().filter(|_| !is_compacted);
+            let kept = kept.map(|kept| self.merged(source, kept, &mut reuse)).transpose()?;
+            let mut copy = kept.flatten().unwrap_or_else(|| Partition::empty(start, leader_epoch));
+            reuse.lost_ranges = self.read_lost_ranges(source, &copy)?;
             copy.remote_start = source.is_without_remote.then_some(log_start);
             if !is_compacted {
-                self.resume(source, &mut copy, end)?;
+                self.resume(source, &mut copy, end, &mut reuse)?;
             }
+            self.enforce(&reuse.verdict(source.name()))?;
             copy.leader_epoch = copy.leader_epoch.max(leader_epoch).max(copy.last_epoch);
             match self.extend(source, copy, end)? {
                 Ok(copy) => return Ok(copy),
@@ -165,6 +180,11 @@ impl Run<'_> {
         Err(Failure::failed(format!(
             "{source}: records were deleted before they could be copied, {ATTEMPTS_MAX} times; raise the topic's retention"
         )))
+    }
+
+    /// Ends the run if the verdict refuses, and otherwise prints its warnings.
+    pub(super) fn enforce(&self, verdict: &Verdict) -> Result<(), Failure> {
+        verdict::enforce(verdict, self.given_options, |line| self.progress.note(line))
     }
 
     fn find(&self, source: &Source<'_>, query: OffsetQuery) -> Result<i64, Failure> {
@@ -186,61 +206,33 @@ impl Run<'_> {
         Ok(self.runtime.block_on(self.admin.local_start(topic, partition))?.get())
     }
 
-    fn warn_of_uncopied_deletion(&self, source: &Source<'_>, log_start: i64) {
-        if let Some(former) = source.former.filter(|former| former.log_end < log_start) {
-            self.progress.note(&format!(
-                "warning: {source}: offsets {} to {} were deleted before any run could copy them",
-                former.log_end,
-                log_start - 1
-            ));
-        }
-    }
-
-    fn warn_of_kept_lost_ranges(
+    fn read_lost_ranges(
         &self,
         source: &Source<'_>,
         kept: &Partition,
-    ) -> Result<(), Failure> {
+    ) -> Result<Vec<Range<i64>>, Failure> {
+        let mut ranges = Vec::new();
         for segment in kept.segments.iter().filter(|segment| segment.is_gap()) {
             usable(read_segment(self.folder, source.at(), segment, &mut |batches| {
-                warn_of_lost_ranges(&source.to_string(), kept.log_start, batches, self.progress);
+                ranges.extend(lost_ranges(kept.log_start, batches));
                 Ok(())
             }))?;
         }
-        Ok(())
+        Ok(ranges)
     }
 
-    /// The part of the former run that the log from `start` to `end` continues; `None` if the copy
-    /// must begin anew. Fails if the cluster has lost records of the backup, unless the run prunes.
-    fn kept(
+    /// Whether the log has other records in place of the former run's last records. Only records
+    /// at the `wanted` offsets are compared.
+    fn is_former_replaced(
         &self,
         source: &Source<'_>,
-        start: i64,
-        end: i64,
-    ) -> Result<Option<Partition>, Failure> {
-        let Some(former) = source.former else { return Ok(None) };
-        if former.log_end <= start {
-            return Ok(None);
-        }
-        if end < former.log_end
-            || self.has_diverged(source, former.last_epoch, former.log_end, end)?
-            || self.is_replaced(source, &former.segments, start)?
-        {
-            if self.prunes {
-                return Ok(None);
-            }
-            return Err(Failure::failed(format!(
-                "{source}: the backup has records that the cluster has lost, so it was not changed\n  \
-                 hint: back up into a new folder to keep them, or give them up with --prune"
-            )));
-        }
-        // The former run has left out records that this run copies.
-        if former.remote_start.is_some() && !source.is_without_remote && start < former.log_start {
-            return Ok(None);
-        }
-        let mut kept = Partition { log_start: start.max(former.log_start), ..former.clone() };
-        kept.segments.retain(|segment| segment.end_offset > start);
-        Ok(Some(kept))
+        wanted: Range<i64>,
+        reuse: &mut ReuseFacts,
+    ) -> Result<bool, Failure> {
+        let former = source.former.filter(|former| wanted.contains(&(former.log_end - 1)));
+        let Some(former) = former else { return Ok(false) };
+        Ok(self.has_diverged(source, former.last_epoch, former.log_end, wanted.end)?
+            || self.is_replaced(source, &former.segments, wanted.start, reuse)?)
     }
 
     /// Merges the last files of `kept`, if they are small. `None` if a file is missing, or is found
@@ -249,6 +241,7 @@ impl Run<'_> {
         &self,
         source: &Source<'_>,
         mut kept: Partition,
+        reuse: &mut ReuseFacts,
     ) -> Result<Option<Partition>, Failure> {
         let small = first_to_merge(&kept).map(|first| kept.segments.split_off(first));
         let at = source.at();
@@ -256,8 +249,7 @@ impl Run<'_> {
             kept.segments.iter().try_for_each(|segment| check_size(self.folder, at, segment));
         let read = |segment| read_segment(self.folder, at, segment, &mut |_| Ok(()));
         if !is_usable(sized.and_then(|()| small.iter().flatten().try_for_each(read)))? {
-            let warning = "a file of the backup is missing or damaged; copying all again";
-            self.progress.note(&format!("warning: {source}: {warning}"));
+            reuse.has_damaged_file = true;
             return Ok(None);
         }
         if let Some(small) = small {
@@ -267,7 +259,13 @@ impl Run<'_> {
     }
 
     /// Adds the files of unfinished runs that continue `copy` in a log that ends at `end`.
-    fn resume(&self, source: &Source<'_>, copy: &mut Partition, end: i64) -> Result<(), Failure> {
+    fn resume(
+        &self,
+        source: &Source<'_>,
+        copy: &mut Partition,
+        end: i64,
+        reuse: &mut ReuseFacts,
+    ) -> Result<(), Failure> {
         while let Some(Entry { segment, last_epoch, .. }) =
             self.journal.find(source.at(), copy.log_end)
         {
@@ -275,7 +273,7 @@ impl Run<'_> {
             if !continues
                 || end < segment.end_offset
                 || self.has_diverged(source, last_epoch, segment.end_offset, end)?
-                || self.is_replaced(source, &[segment], copy.log_start)?
+                || self.is_replaced(source, &[segment], copy.log_start, reuse)?
                 || !is_usable(read_segment(self.folder, source.at(), &segment, &mut |_| Ok(())))?
             {
                 break;
@@ -320,6 +318,7 @@ impl Run<'_> {
         source: &Source<'_>,
         files: &[Segment],
         mut start: i64,
+        reuse: &mut ReuseFacts,
     ) -> Result<bool, Failure> {
         let last = files.iter().rfind(|file| !file.is_gap());
         if let Some(last) = last.filter(|_| source.topic.is_tiered()) {
@@ -334,7 +333,11 @@ impl Run<'_> {
             match self.compare_file(source, file, from)? {
                 Comparison::Replaced => return Ok(true),
                 Comparison::Consistent if bytes_left > file.bytes => bytes_left -= file.bytes,
-                Comparison::Consistent | Comparison::Unreadable => break,
+                Comparison::Consistent => break,
+                Comparison::Unreadable(cause) => {
+                    reuse.comparison_failure = Some(cause);
+                    break;
+                }
             }
         }
         Ok(false)
@@ -355,10 +358,7 @@ impl Run<'_> {
                 if (source.described.replicas.len() > 1 || source.topic.is_tiered())
                     && !source.topic.config().cleanup_policy.compacts() =>
             {
-                let warning = "the backup was compared with the log only by leader epochs";
-                let cause = failure.into_text();
-                self.progress.note(&format!("warning: {source}: {warning}: {cause}"));
-                return Ok(Comparison::Unreadable);
+                return Ok(Comparison::Unreadable(failure.into_text()));
             }
             read => read?,
         };
@@ -503,11 +503,10 @@ impl Run<'_> {
         if let Some(last) = open {
             self.close(at, last, &mut copy, is_resumable)?;
         }
-        let elapsed_ms = i64::try_from(started.elapsed().as_millis()).unwrap_or(i64::MAX);
-        if is_compacted && elapsed_ms > source.topic.config().delete_retention_ms {
-            self.progress.note(&format!(
-                "warning: {source}: the copy took longer than delete.retention.ms, so it may have keys that were deleted meanwhile"
-            ));
+        if is_compacted {
+            let elapsed_ms = i64::try_from(started.elapsed().as_millis()).unwrap_or(i64::MAX);
+            let retention_ms = source.topic.config().delete_retention_ms;
+            self.enforce(&verdict::of_compacted_copy(source.name(), elapsed_ms, retention_ms))?;
         }
         Ok(Ok(copy))
     }
@@ -550,17 +549,8 @@ impl Run<'_> {
             StoredBatches::Gone => return Ok(None),
             StoredBatches::Damaged { next } => next,
         };
-        let last = next.plus(-1);
-        let damage = format!("{source}: offsets {from} to {last} are damaged in the cluster");
-        if !self.skips_damaged {
-            return Err(Failure::failed(format!(
-                "{damage}\n  hint: --skip-damaged backs up all other records"
-            )));
-        }
-        self.progress.note(&format!(
-            "warning: {damage}; the backup marks them as lost; after a repair, back up into a new folder"
-        ));
-        let delta = i32::try_from(last.since(from)).unwrap_or(i32::MAX);
+        self.enforce(&verdict::of_damage(source.name(), source.former, from.get()..next.get()))?;
+        let delta = i32::try_from(next.plus(-1).since(from)).unwrap_or(i32::MAX);
         let lost = Attributes::default().with_lost();
         let (_, batch) = offsets_only(from, delta, LeaderEpoch::UNCHECKED, lost);
         Ok(Some(Bytes::copy_from_slice(&batch)))

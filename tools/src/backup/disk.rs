@@ -1,10 +1,10 @@
-//! A backup in a folder on a disk. A lock excludes other runs, and the journal is one file.
+//! A backup in a folder on a disk. A lock excludes other runs, and the [journal](super::journal)
+//! is one file.
 //!
 //! Only the owner can read the files: they hold records without their ACLs, and the keys of
 //! passwords.
 //!
-//! A *run* is one execution of `backup create`, and writes into a subfolder of its own. The
-//! *journal* lists the complete files of unfinished runs, so that the next run can reuse them.
+//! Each [run](super::copy::Run) writes into a subfolder of its own.
 
 use std::collections::HashSet;
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};

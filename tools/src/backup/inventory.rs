@@ -45,6 +45,8 @@ pub(super) struct Inventory {
     pub(super) inexact_queues: Vec<String>,
     /// The settings that were set for the whole cluster; `None` if this user may not read them.
     pub(super) settings: Option<BTreeMap<String, String>>,
+    /// False if the registry has schemas, and this user may not copy their topic.
+    pub(super) may_read_schemas: bool,
 }
 
 impl Inventory {
@@ -94,23 +96,24 @@ impl Inventory {
             queue_logs,
             inexact_queues,
             settings: describe_settings(admin).await?,
+            may_read_schemas: true,
         })
     }
 
-    /// Puts `_schemas` last, and adds it if the cluster's registry uses it. Returns false if this
-    /// user may not copy it.
-    pub(super) async fn add_schemas(&mut self, admin: &Admin) -> Result<bool, Failure> {
+    /// Puts `_schemas` last, and adds it if the cluster's registry uses it.
+    pub(super) async fn add_schemas(&mut self, admin: &Admin) -> Result<(), Failure> {
+        self.may_read_schemas = true;
         self.topics.sort_by_key(|(_, described)| described.name == SCHEMAS_TOPIC);
         if self.topics.last().is_none_or(|(_, described)| described.name != SCHEMAS_TOPIC) {
             match RegistryTopic::find(admin).await? {
                 RegistryTopic::Readable(described) => {
                     self.topics.push((topic(&described)?, *described));
                 }
-                RegistryTopic::Forbidden => return Ok(false),
+                RegistryTopic::Forbidden => self.may_read_schemas = false,
                 RegistryTopic::Unused => {}
             }
         }
-        Ok(true)
+        Ok(())
     }
 
     /// The dead-letter topics of the queues that this run does not copy.

@@ -1,7 +1,5 @@
-//! The files that unfinished runs have completed, so that the next run need not copy them again.
-//!
-//! A *run* is one execution of `backup create`, and `former` is the manifest of the last complete
-//! run.
+//! The files that unfinished [runs](super::copy::Run) have completed, so that the next run need not
+//! copy them again.
 //!
 //! Each line of the journal is an entry in JSON, written after its file was synced. The journal is
 //! no part of the backup: a lost or damaged line costs only time, because a run checks each file

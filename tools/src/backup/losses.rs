@@ -10,26 +10,44 @@ use std::ops::Range;
 use thalweg_broker::config::restrictions;
 use thalweg_client::{BatchPosition, LeaderEpoch, Offset, StoredBatches, TopicName};
 use thalweg_operations::failure::Failure;
+use thalweg_operations::values::count;
 use thalweg_protocol::batch::BatchHeader;
+use thalweg_verdicts::table::backup;
+use thalweg_verdicts::{Finding, Verdict, shortened_list};
 
 use super::copy::Run;
 use super::manifest::{Group, GroupOffset, Manifest, Partition, PartitionRef, Topic};
 use super::segment::{headers, read_segment};
+use super::verdict::PartitionName;
 
 /// The default of `groups.offsets_retention_ms`, which a backup's user need not be able to read.
 const OFFSETS_RETENTION_MS: i64 = 7 * 24 * 60 * 60 * 1000;
 
 /// Records that leave the backup because the log start has risen.
-pub(super) struct DroppedRecords<'a> {
-    pub(super) former: PartitionRef<'a>,
+struct DroppedRecords<'a> {
+    former: PartitionRef<'a>,
     current: PartitionRef<'a>,
-    pub(super) offsets: Range<i64>,
+    offsets: Range<i64>,
 }
 
-pub(super) fn dropped_records<'a>(
-    former: &'a Manifest,
-    manifest: &'a Manifest,
-) -> Vec<DroppedRecords<'a>> {
+/// Names all records that leave the backup because the log start has risen, expired or not.
+pub(super) fn verdict(former: &Manifest, manifest: &Manifest) -> Verdict {
+    let dropped = dropped_records(former, manifest);
+    let partitions = count(dropped.len(), "partition");
+    let ranges = shortened_list(dropped.iter().map(|records| {
+        let Range { start, end } = records.offsets;
+        format!("{} (offsets {start} to {})", records.name().subject(), end - 1)
+    }));
+    let mut verdict = Verdict::default();
+    for records in &dropped {
+        let subject = records.name().subject_of(records.offsets.clone());
+        let finding = Finding::new(backup::DROPPED_RECORDS, subject);
+        verdict.add(finding.with("partitions", &partitions).with("ranges", &ranges));
+    }
+    verdict
+}
+
+fn dropped_records<'a>(former: &'a Manifest, manifest: &'a Manifest) -> Vec<DroppedRecords<'a>> {
     let mut before: BTreeMap<_, _> = former.partitions().map(|entry| (entry.at, entry)).collect();
     let mut dropped = Vec::new();
     for current in manifest.partitions() {
@@ -98,6 +116,10 @@ fn of_groups(former: &Manifest, manifest: &Manifest, now: i64) -> Vec<String> {
 }
 
 impl DroppedRecords<'_> {
+    fn name(&self) -> PartitionName<'_> {
+        PartitionName::new(self.former.topic, self.former.at.partition)
+    }
+
     fn have_expired(&self, run: &Run<'_>, now: i64) -> Result<bool, Failure> {
         let config = self.former.topic.config();
         if !config.cleanup_policy.deletes() {

@@ -4,8 +4,8 @@
 //! Files have names relative to the backup, with `/` between folders. A medium knows nothing of
 //! their content.
 //!
-//! A *run* is one execution of `backup create`. The *manifest* names the files of the last complete
-//! run, and the *journal* those that unfinished runs have completed since.
+//! The *manifest* names the files of the last complete [run](super::copy::Run), and the
+//! [journal](super::journal) those that unfinished runs have completed since.
 
 use std::collections::HashSet;
 use std::ops::Range;

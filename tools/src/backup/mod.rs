@@ -32,6 +32,7 @@ mod restore;
 mod schemas;
 mod segment;
 pub(crate) mod summary;
+mod verdict;
 mod verify;
 mod watchdog;
 

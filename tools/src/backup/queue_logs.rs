@@ -10,7 +10,7 @@
 //! Two logs with the same leader epoch at an offset are equal up to there. An ordinary change of
 //! the leader keeps all committed records, and so passes the check.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -23,10 +23,13 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::is_tiered;
 use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
+use thalweg_verdicts::table::backup;
+use thalweg_verdicts::{Finding, Verdict};
 
 use super::copy::{Run, Source};
 use super::manifest::Partition;
 use super::segment::headers;
+use super::verdict::PartitionName;
 
 /// The number of last batches that are read at a time.
 const READS_AT_ONCE: usize = 16;
@@ -47,6 +50,14 @@ pub(super) struct QueueLog {
 struct Position {
     end: i64,
     epoch: i32,
+}
+
+/// The result of comparing a [`QueueLog`] with the log after its copy.
+#[derive(Default)]
+struct Compared<'a> {
+    is_replaced: bool,
+    /// The queues whose start offsets are proven to belong to the copied records.
+    confirmed: BTreeSet<&'a str>,
 }
 
 /// Notes the logs of a topic. Waits for their leaders, because only a leader can correct the state
@@ -154,29 +165,35 @@ impl QueueLog {
             Some(known) => Ok(known),
             None => run.has_diverged(source, position.epoch, position.end, copy.log_end),
         };
-        if is_replaced(self.last)? {
-            return Err(Failure::failed(format!(
-                "{source}: the log was replaced during the run, so a restored queue would skip jobs\n  \
-                 hint: run the command again"
-            )));
-        }
-        if self.lacks_last_record && !self.last.is_deleted_in(copy) {
-            run.progress.note(&format!(
-                "warning: {source}: its queues may skip jobs after a restore, if an attach or an unclean election has \
-                 happened during this run: the last record was deleted or damaged. In that case, back up again"
-            ));
-        }
+        let mut compared = Compared { is_replaced: is_replaced(self.last)?, ..Compared::default() };
         for (queue, start) in &self.uncompared {
             // The commit has only one epoch, which does not tell where two logs diverge.
-            if is_replaced(*start).unwrap_or(true) {
-                run.progress.note(&format!(
-                    "warning: {source}: queue {} may skip jobs after a restore, if an attach or an unclean election has \
-                     happened since its last worker ran. In that case, run a worker, and back up again",
-                    printable(queue)
-                ));
+            if matches!(is_replaced(*start), Ok(false)) {
+                compared.confirmed.insert(queue.as_str());
             }
         }
-        Ok(())
+        run.enforce(&self.verdict(source.name(), copy, &compared))
+    }
+
+    fn verdict(
+        &self,
+        name: PartitionName<'_>,
+        copy: &Partition,
+        compared: &Compared<'_>,
+    ) -> Verdict {
+        let mut verdict = Verdict::default();
+        if compared.is_replaced {
+            verdict.add(Finding::new(backup::REPLACED_JOBS, name.subject()));
+        } else if self.lacks_last_record && !self.last.is_deleted_in(copy) {
+            verdict.add(Finding::new(backup::UNCOMPARED_JOBS, name.subject()));
+        }
+        for queue in self.uncompared.keys() {
+            if !compared.confirmed.contains(queue.as_str()) {
+                let finding = Finding::new(backup::UNCOMPARED_QUEUE, name.subject());
+                verdict.add(finding.with("queue", printable(queue)));
+            }
+        }
+        verdict
     }
 }
 
@@ -200,6 +217,7 @@ mod tests {
     use thalweg_protocol::codec::Writer;
 
     use super::*;
+    use crate::backup::verdict::tests::{name, topic};
 
     #[test]
     fn only_another_last_epoch_needs_the_leader() {
@@ -210,6 +228,33 @@ mod tests {
         assert_eq!(check(10, 3), Some(true));
         assert_eq!(check(7, 2), None);
         assert_eq!(check(7, 5), None);
+    }
+
+    #[test]
+    fn only_a_compared_record_proves_the_jobs() {
+        let topic = topic(1, Vec::new());
+        let codes = |last_epoch, log_start, is_replaced| {
+            let log = QueueLog::new(Offset::new(5), last_epoch);
+            let copy = Partition { log_end: 9, ..Partition::empty(log_start, 0) };
+            let compared = Compared { is_replaced, ..Compared::default() };
+            log.verdict(name(&topic), &copy, &compared).codes()
+        };
+        assert!(codes(Some(LeaderEpoch::FIRST), 0, false).is_empty());
+        assert_eq!(codes(Some(LeaderEpoch::FIRST), 0, true), [backup::REPLACED_JOBS]);
+        assert_eq!(codes(None, 4, false), [backup::UNCOMPARED_JOBS]);
+        assert!(codes(None, 5, false).is_empty(), "the backup has none of the exported jobs");
+    }
+
+    #[test]
+    fn each_unconfirmed_queue_is_named() {
+        let mut log = QueueLog::new(Offset::new(5), Some(LeaderEpoch::FIRST));
+        log.add_uncompared("bills", 3, 0);
+        log.add_uncompared("mails", 3, 0);
+        let topic = topic(1, Vec::new());
+        let compared = Compared { is_replaced: false, confirmed: BTreeSet::from(["bills"]) };
+        let verdict = log.verdict(name(&topic), &Partition::empty(0, 0), &compared);
+        assert_eq!(verdict.codes(), [backup::UNCOMPARED_QUEUE]);
+        assert!(verdict.findings()[0].message().contains("queue mails may skip jobs"));
     }
 
     #[test]

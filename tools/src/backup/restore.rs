@@ -25,6 +25,7 @@ use super::manifest::{Group, Manifest, PartitionRef, Topic};
 use super::progress::Progress;
 use super::segment::{headers, read_segment};
 use super::summary::Summary;
+use super::verdict::PartitionName;
 use crate::console::Console;
 
 type Epochs = BTreeMap<TopicPartition, RestoredEpochs>;
@@ -80,16 +81,16 @@ impl RestoreArgs {
         let progress = Progress::new(manifest.bytes(), console);
         let partitions: Vec<_> = manifest.partitions().collect();
         let has_lost_range = AtomicBool::new(false);
-        let logs = progress.each(&partitions, |PartitionRef { at, partition, .. }| {
+        let logs = progress.each(&partitions, |PartitionRef { topic, at, partition }| {
             let log_start = Offset::new(partition.log_start);
             let mut log = restoration
                 .create_log(&topics[&at.topic], at.partition, log_start)
                 .map_err(|error| failure(&error))?;
-            let name = format!("{}:{}", topics[&at.topic].name, at.partition);
+            let name = PartitionName::new(topic, at.partition);
             let mut epochs = RestoredEpochs::default();
             for segment in &partition.segments {
                 read_segment(&folder, *at, segment, &mut |batches| {
-                    if warn_of_lost_ranges(&name, partition.log_start, batches, &progress) {
+                    if warn_of_lost_ranges(name, partition.log_start, batches, &progress)? {
                         has_lost_range.store(true, Ordering::Relaxed);
                     }
                     epochs.add(headers(batches));

@@ -12,9 +12,6 @@ use thalweg_operations::schemas::is_registry_topic;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_schemas::Registry;
 
-pub(super) const FORBIDDEN_WARNING: &str = "warning: the backup lacks the schemas of its records, because this user may not \
-    read topic _schemas\n  hint: an admin allows it with `thalweg user grant NAME --read _schemas`";
-
 /// The state of the cluster's registry, for a user who has not named its topic.
 pub(super) enum RegistryTopic {
     Readable(Box<DescribedTopic>),

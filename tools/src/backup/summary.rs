@@ -30,7 +30,7 @@ pub(crate) struct Summary {
     acls: Option<usize>,
     quotas: Option<usize>,
     /// The topics whose older records are only in their store.
-    pub(super) without_remote: Vec<String>,
+    without_remote: Vec<String>,
     /// The number of offsets that `--without-remote` has left out.
     remote_offsets: u64,
     /// Of `backup create`: the size of the records that this run has copied.

@@ -13,6 +13,7 @@ use super::medium::FileError;
 use super::progress::Progress;
 use super::segment::read_segment;
 use super::summary::Summary;
+use super::verdict::PartitionName;
 use crate::console::Console;
 
 /// Options of `thalweg backup verify`.
@@ -34,15 +35,15 @@ impl VerifyArgs {
         let progress = Progress::new(manifest.bytes(), console);
         let segments: Vec<_> = manifest.segments().collect();
         let problems = progress.each(&segments, |SegmentRef { topic, at, segment }| {
-            let name = format!("{}:{}", topic.name, at.partition);
+            let name = PartitionName::new(topic, at.partition);
             let index = usize::try_from(at.partition.get()).unwrap_or(usize::MAX);
             let log_start = topic.partitions.get(index).map_or(0, |partition| partition.log_start);
             let read = read_segment(&folder, *at, segment, &mut |batches| {
-                warn_of_lost_ranges(&name, log_start, batches, &progress);
+                warn_of_lost_ranges(name, log_start, batches, &progress)?;
                 progress.advance(batches.len())
             });
             let damage = read.err().map(FileError::damage).transpose()?;
-            Ok(damage.map(|failure| format!("{name}: {}", failure.into_text())))
+            Ok(damage.map(|failure| format!("{}: {}", name.subject(), failure.into_text())))
         })?;
         let mut problems: Vec<String> = problems.into_iter().flatten().collect();
         let access = access.or_else(|error| {

@@ -1,5 +1,189 @@
-//! The codes of the update of a backup.
+//! The codes of `thalweg backup create`, in the order of its stages.
 
 use crate::code::codes;
 
-codes! {}
+/// Lets the backup give up what may be the last copy.
+pub const PRUNE: &str = "--prune";
+
+/// Lets the backup leave out damaged records.
+pub const SKIP_DAMAGED: &str = "--skip-damaged";
+
+const KEEP_OR_PRUNE: &str =
+    "\n  hint: back up into a new folder to keep them, or give them up with --prune";
+
+codes! {
+    /// The folder has the backup of another cluster. A restored cluster counts as another cluster.
+    OTHER_CLUSTER = "other-cluster", Lost, Refuse,
+        "{folder} is a backup of cluster {former}, and the brokers belong to cluster {cluster}",
+        ": name another folder";
+
+    /// The cluster runs with older metadata. An update would replace the backup's settings and
+    /// groups, and a restored broker would delete records by the outdated settings.
+    LOST_METADATA = "lost-metadata", Unknown, Refuse,
+        "the cluster has lost metadata, so the backup may have newer settings and groups",
+        "\n  hint: follow the advice of `thalweg cluster check`, and back up into a new folder \
+         until then";
+
+    /// The cluster runs with older metadata. A first backup replaces nothing, so it goes on.
+    OUTDATED_SETTINGS = "outdated-settings", Unknown, Warn,
+        "the cluster has lost metadata, so this backup may have outdated settings, by which a \
+         restored broker deletes records",
+        "; see `thalweg cluster check`";
+
+    /// An update could not rule out `lost-metadata`. The role `--monitor` allows that check.
+    UNCHECKED_UPDATE = "unchecked-update", Unknown, Warn,
+        "the cluster was not checked for lost metadata, after which an update replaces the \
+         backup's settings and groups by outdated ones: {cause}",
+        "";
+
+    /// A first backup could not rule out `outdated-settings`, although its user may check the
+    /// cluster.
+    UNCHECKED_METADATA = "unchecked-metadata", Unknown, Warn,
+        "the cluster's metadata was not checked: {cause}", "";
+
+    /// The backup has a topic that this run does not copy. The topic was deleted, or its user may
+    /// not see it, or `--topic` does not name it. A pruned topic stays in an earlier state.
+    MISSING_TOPIC = "missing-topic", Lost, RefuseWithout(PRUNE),
+        "the backup would lose {topics} that the cluster has deleted or that this run leaves out: \
+         {subjects}",
+        KEEP_OR_PRUNE;
+
+    /// A topic has fewer partitions than in the backup, as after a start from an older data folder.
+    MISSING_PARTITION = "missing-partition", Lost, RefuseWithout(PRUNE),
+        "the backup would lose partitions of topic {topic} that the cluster has lost",
+        KEEP_OR_PRUNE;
+
+    /// The backup has users, but this run has `--without-users`, or the cluster has no security.
+    MISSING_USERS = "missing-users", Lost, RefuseWithout(PRUNE),
+        "the backup would lose its users, ACLs and quotas", KEEP_OR_PRUNE;
+
+    /// The backup has a group that the user of this run may not see.
+    HIDDEN_GROUP = "hidden-group", Lost, RefuseWithout(PRUNE),
+        "the backup would lose {groups} for which this user lacks the right describe: {subjects}",
+        KEEP_OR_PRUNE;
+
+    /// The backup has settings of the cluster, which the user of this run may not read.
+    HIDDEN_SETTINGS = "hidden-settings", Lost, RefuseWithout(PRUNE),
+        "the backup would lose the cluster's settings, for which this user lacks the right \
+         describe-configs",
+        KEEP_OR_PRUNE;
+
+    /// The backup has the whole history of a tiered topic, and this run has `--without-remote`.
+    DROPPED_HISTORY = "dropped-history", Lost, RefuseWithout(PRUNE),
+        "the backup would lose the older records of {topics} with --without-remote: {subjects}",
+        KEEP_OR_PRUNE;
+
+    /// A committed transaction has not reached all its partitions within `--timeout`. A restore
+    /// aborts it in the other partitions. Update the backup again.
+    UNFINISHED_COMMIT = "unfinished-commit", Unknown, Warn,
+        "the backup may have only a part of the last commit of {subjects}, whose markers were not \
+         written in time",
+        "";
+
+    /// The backup does not know which jobs after a queue's start offset are finished.
+    INEXACT_QUEUE = "inexact-queue", Lost, Warn,
+        "the backup has only the start offsets of some partitions, so after a restore these \
+         queues repeat the later jobs that they have finished: {subjects}",
+        ". A coordinator exports the jobs from metadata version 6 on, and up to 32 MiB for a queue";
+
+    /// This run copies a queue, but not the topic for its dead letters.
+    MISSING_DEAD_LETTERS = "missing-dead-letters", Lost, Warn,
+        "the backup has queues without their dead-letter topics, which must be created after a \
+         restore: {subjects}",
+        "";
+
+    /// The cluster has more topics than the user of this run may see.
+    HIDDEN_TOPICS = "hidden-topics", Lost, Warn,
+        "the backup lacks {topics} that this user may not describe; that number includes internal \
+         topics",
+        "";
+
+    /// The run could not rule out `hidden-topics`. The role `--monitor` allows that check.
+    UNCOUNTED_TOPICS = "uncounted-topics", Unknown, Warn,
+        "the backup has only the topics and groups that this user may see, and there may be \
+         others: {cause}",
+        "";
+
+    /// Records were written and deleted between two runs. Update the backup more often than the
+    /// topic's retention deletes.
+    UNCOPIED_RECORDS = "uncopied-records", Lost, Warn,
+        "{partition}: offsets {first} to {last} were deleted before any run could copy them", "";
+
+    /// The log is shorter than its copy, or has other records at the copy's end. The causes are an
+    /// unclean election, an attach, and a start from an older data folder.
+    LOST_RECORDS = "lost-records", Lost, RefuseWithout(PRUNE),
+        "{partition}: the backup has records that the cluster has lost",
+        ", so it was not changed\n  hint: back up into a new folder to keep them, or give them up \
+         with --prune";
+
+    /// The end of the copy could not be read in the log, so the run has appended to the copy
+    /// unchecked. If a broker has started from an older data folder, begin a new backup.
+    UNCOMPARED_RECORDS = "uncompared-records", Unknown, Warn,
+        "{subjects}: the backup was compared with the log only by leader epochs: {cause}", "";
+
+    /// The run repairs the backup by copying the whole partition again.
+    DAMAGED_FILE = "damaged-file", Proven, Warn,
+        "{subjects}: a file of the backup is missing or damaged; copying all again", "";
+
+    /// The cluster cannot read these records. Wait for their repair if the topic has replicas.
+    DAMAGED_RECORDS = "damaged-records", Lost, RefuseWithout(SKIP_DAMAGED),
+        "{partition}: offsets {first} to {last} are damaged in the cluster",
+        "\n  hint: --skip-damaged backs up all other records";
+
+    /// The run copies the whole partition again, as it does for each compacted topic. It would
+    /// replace records of the backup by a lost range.
+    LAST_COPY = "last-copy", Unknown, RefuseWithout(PRUNE),
+        "{partition}: the backup may have the last intact copy of offsets {first} to {last}, \
+         which this run would replace",
+        KEEP_OR_PRUNE;
+
+    /// A run with `--skip-damaged` has left out these records, and no update adds them.
+    /// `backup verify` and `backup restore` repeat this warning.
+    LOST_RANGE = "lost-range", Lost, Warn,
+        "{partition}: the backup lacks offsets {first} to {last}, which were damaged in the \
+         cluster",
+        "; if they are repaired there, back up into a new folder";
+
+    /// A tombstone may have expired while a compacted topic was copied. Raise the topic's
+    /// `delete.retention.ms`, and update the backup again.
+    SLOW_COPY = "slow-copy", Unknown, Warn,
+        "{subjects}: the copy took longer than delete.retention.ms, so it may have keys that were \
+         deleted meanwhile",
+        "";
+
+    /// An unclean election or an attach has put other records at the offsets of finished jobs.
+    REPLACED_JOBS = "replaced-jobs", Lost, Refuse,
+        "{subjects}: the log was replaced during the run, so a restored queue would skip jobs",
+        "\n  hint: run the command again";
+
+    /// The run could not rule out `replaced-jobs`, because it had no record to compare.
+    UNCOMPARED_JOBS = "uncompared-jobs", Unknown, Warn,
+        "{subjects}: its queues may skip jobs after a restore, if an attach or an unclean \
+         election has happened during this run: the last record was deleted or damaged",
+        ". In that case, back up again";
+
+    /// The queue's start offset may belong to records that were replaced before the run. From
+    /// metadata version 6 on, the leader corrects such an offset first.
+    UNCOMPARED_QUEUE = "uncompared-queue", Unknown, Warn,
+        "{subjects}: queue {queue} may skip jobs after a restore, if an attach or an unclean \
+         election has happened since its last worker ran",
+        ". In that case, run a worker, and back up again";
+
+    /// A restored cluster cannot decode the records that name a schema.
+    HIDDEN_SCHEMAS = "hidden-schemas", Lost, Warn,
+        "the backup lacks the schemas of its records, because this user may not read topic \
+         _schemas",
+        "\n  hint: an admin allows it with `thalweg user grant NAME --read _schemas`";
+
+    /// The run has `--without-remote`, so a restore needs the store.
+    ONLY_IN_STORE = "only-in-store", Lost, Warn,
+        "the older records of tiered topics are only in their store, so this backup does not \
+         protect them against the deletion of their topic, nor against the loss of the store",
+        "";
+
+    /// The backup follows the deletions of the cluster. Retention is the usual cause, so the
+    /// message is only a note. After any other deletion, the records stay in an earlier state.
+    DROPPED_RECORDS = "dropped-records", Lost, Warn,
+        "the backup has dropped records that the cluster no longer has, in {partitions}: {ranges}",
+        "";
+}

@@ -58,23 +58,16 @@ fn other_users_back_up_only_what_they_may_read() {
     secured
         .run_as("billing", "backup create b --without-users --topic ledger")
         .failed(1, &["lacks the right"]);
-    let created =
-        secured.run_as("billing", "backup create c --without-users --output json").good().json();
+    let ran = secured.run_as("billing", "backup create c --without-users --output json").good();
+    let created = ran.json();
     assert_eq!((&created["topics"], created["users"].is_null()), (&1.into(), true));
-}
+    assert!(ran.stderr.contains("there may be others"), "{ran:?}");
+    assert!(!ran.stderr.contains("not checked"), "a first backup needs no check: {ran:?}");
 
-#[test]
-fn backup_warns_of_hidden_topics() {
-    let secured = Secured::start();
-    secured.run("topic create orders").good();
-    secured.run("topic create ledger").good();
-    secured.add("billing", "--read orders");
     secured.add("most", "--read * --monitor");
     secured.run("acl add most all --topic ledger --deny").good();
-    for (user, warning) in [("billing", "there may be others"), ("most", "lacks 1 topic")] {
-        let ran = secured.run_as(user, &format!("backup create {user} --without-users")).good();
-        assert!(ran.stderr.contains(warning), "{ran:?}");
-    }
+    let ran = secured.run_as("most", "backup create d --without-users").good();
+    assert!(ran.stderr.contains("lacks 1 topic"), "{ran:?}");
 }
 
 #[test]
@@ -128,15 +121,4 @@ fn backup_says_that_it_lacks_forbidden_schemas() {
     assert!(ran.stderr.contains("lacks the schemas") && ran.json()["topics"] == 1, "{ran:?}");
     secured.run("user grant billing --read _schemas").good();
     assert_eq!(secured.run_as("billing", create).good().json()["topics"], 2);
-}
-
-#[test]
-fn update_warns_if_it_may_not_check_the_metadata() {
-    let secured = Secured::start();
-    secured.run("topic create orders").good();
-    secured.add("billing", "--read orders");
-    for is_update in [false, true] {
-        let ran = secured.run_as("billing", "backup create backup --without-users").good();
-        assert_eq!(ran.stderr.contains("not checked for lost metadata"), is_update, "{ran:?}");
-    }
 }

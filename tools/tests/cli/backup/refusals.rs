@@ -171,21 +171,6 @@ fn records_that_the_cluster_lost_stay_without_prune() {
 }
 
 #[test]
-fn partitions_that_the_cluster_lost_stay_without_prune() {
-    let mut site = Site::backed_up();
-    assert_eq!(site.broker.stop(), 0);
-    copy_folder(&site.path("data"), &site.path("older"));
-    site.broker = site.broker.restart();
-    site.run("topic alter events --partitions 2").good();
-    site.run("backup create backup").good();
-    assert_eq!(site.broker.stop(), 0);
-
-    site.broker = Broker::start(&site.path("older"));
-    site.run("backup create backup").failed(1, &["partitions of topic events", "--prune"]);
-    site.run("backup create backup --prune").good();
-}
-
-#[test]
 fn other_records_of_the_same_epoch_are_noticed() {
     let mut site = Site::backed_up();
     assert_eq!(site.broker.stop(), 0);

@@ -257,13 +257,20 @@ fn damaged_records_of_the_cluster_are_skipped_on_request() {
 }
 
 #[test]
-fn update_names_the_records_that_it_drops() {
-    let site = Site::backed_up();
-    site.run("topic delete-records events --before 1").good();
-    let note = site.run("backup create backup").good().stderr;
-    assert!(note.contains("no longer has, in 1 partition: events:0 (offsets 0 to 0)"), "{note}");
-    let again = site.run("backup create backup").good().stderr;
-    assert!(!again.contains("dropped"), "{again}");
+fn skipped_damage_replaces_no_intact_copy() {
+    let site = Site::start();
+    site.run("topic create keys -c cleanup.policy=compact").good();
+    for (key, line) in [("a", "one\n"), ("b", "damaged\n"), ("c", "three\n")] {
+        site.produce(&format!("keys --key {key}"), line);
+    }
+    site.run("backup create backup").good();
+    let before = site.manifest();
+    let site = with_damage(site);
+    site.run("backup create backup --skip-damaged").failed(1, &["last intact copy", "--prune"]);
+    assert_eq!(site.manifest(), before);
+    site.run("backup create backup --skip-damaged --prune").good();
+    // The backup has nothing more to lose.
+    site.run("backup create backup --skip-damaged").good();
 }
 
 #[test]

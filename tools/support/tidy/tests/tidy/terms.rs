@@ -23,7 +23,6 @@ const EXCEPTIONS: &[&str] = &[
     "tools/migration/src/way_back",
     "tools/operations/src/queues/redrive/",
     "tools/operations/src/remote/attach.rs",
-    "tools/src/backup/",
     "tools/src/migrate/back.rs",
 ];
 

@@ -1,0 +1,325 @@
+//! Turns the facts of a run into verdicts, whose codes are in [`backup`].
+//!
+//! Never reads the cluster or the backup. A run changes the backup only by replacing its manifest,
+//! so a refusal at any stage leaves the former backup as it was.
+//!
+//! | stage | verdict |
+//! |---|---|
+//! | first | [`ClusterFacts`] |
+//! | before any copy | [`InventoryFacts`] |
+//! | before the copy of a partition | [`LogFacts`], and then [`ReuseFacts`] |
+//! | during that copy | [`of_damage`], [`of_compacted_copy`], and `queue_logs.rs` |
+//! | before the manifest is replaced | [`of_manifest`], and `losses.rs` |
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use thalweg_client::{ClusterId, PartitionIndex, TopicId, TopicName};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::{count, printable};
+use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_verdicts::table::backup;
+use thalweg_verdicts::{Code, Finding, Subject, Verdict};
+
+use super::manifest::{Manifest, Partition, Segment, Topic};
+
+/// Fails with the refusals of the verdict, or passes each of its warnings to `note`.
+pub(super) fn enforce(
+    verdict: &Verdict,
+    given_options: &[&str],
+    note: impl Fn(&str),
+) -> Result<(), Failure> {
+    let ruling = verdict.rule(given_options);
+    if !ruling.refusals.is_empty() {
+        return Err(Failure::failed(ruling.refusals.join("\n  ")));
+    }
+    for warning in ruling.warnings {
+        note(&format!("warning: {warning}"));
+    }
+    Ok(())
+}
+
+/// A partition as the subject of findings.
+#[derive(Clone, Copy)]
+pub(super) struct PartitionName<'a> {
+    topic: &'a TopicName,
+    index: u32,
+}
+
+impl<'a> PartitionName<'a> {
+    pub(super) fn new(topic: &'a Topic, index: PartitionIndex) -> Self {
+        Self { topic: &topic.name, index: index.get().unsigned_abs() }
+    }
+
+    pub(super) fn subject(self) -> Subject {
+        Subject::Partition { topic: self.topic.to_string(), partition: self.index }
+    }
+
+    pub(super) fn subject_of(self, offsets: Range<i64>) -> Subject {
+        Subject::Records { topic: self.topic.to_string(), partition: self.index, offsets }
+    }
+
+    /// A finding about these offsets, with the details `partition`, `first` and `last`.
+    fn records(self, code: &'static Code, offsets: Range<i64>) -> Finding {
+        Finding::new(code, self.subject_of(offsets.clone()))
+            .with("partition", self.subject())
+            .with("first", offsets.start)
+            .with("last", offsets.end - 1)
+    }
+}
+
+/// The facts that tell whether this cluster may be copied into the folder at all.
+pub(super) struct ClusterFacts<'a> {
+    pub(super) folder: String,
+    pub(super) former: Option<&'a Manifest>,
+    pub(super) cluster: ClusterId,
+    pub(super) has_lost_metadata: Result<bool, String>,
+    /// False if the user lacks the right for that check, or the release lacks the check.
+    pub(super) can_check_metadata: bool,
+}
+
+impl ClusterFacts<'_> {
+    pub(super) fn verdict(&self) -> Verdict {
+        let mut verdict = Verdict::default();
+        match self.former {
+            Some(former) if former.cluster != self.cluster => verdict.add(
+                Finding::new(backup::OTHER_CLUSTER, Subject::Everything)
+                    .with("folder", &self.folder)
+                    .with("former", former.cluster)
+                    .with("cluster", self.cluster),
+            ),
+            Some(_) => {
+                self.judge_metadata(&mut verdict, backup::LOST_METADATA, backup::UNCHECKED_UPDATE);
+            }
+            None if self.can_check_metadata => self.judge_metadata(
+                &mut verdict,
+                backup::OUTDATED_SETTINGS,
+                backup::UNCHECKED_METADATA,
+            ),
+            // A first backup replaces nothing, so it does not need the check.
+            None => {}
+        }
+        verdict
+    }
+
+    fn judge_metadata(&self, verdict: &mut Verdict, lost: &'static Code, unchecked: &'static Code) {
+        let subject = || Subject::Other("the settings and groups".to_owned());
+        if verdict.checked(unchecked, subject(), self.has_lost_metadata.as_ref()) == Some(&true) {
+            verdict.add(Finding::new(lost, subject()));
+        }
+    }
+}
+
+/// The topics, groups, settings and users that a run is going to copy.
+pub(super) struct InventoryFacts<'a> {
+    pub(super) former: Option<&'a Manifest>,
+    pub(super) partition_counts: BTreeMap<TopicId, usize>,
+    pub(super) is_without_remote: bool,
+    pub(super) has_access: bool,
+    pub(super) has_settings: bool,
+    /// The groups of the former run that this user may not see.
+    pub(super) hidden_groups: Vec<String>,
+    /// The number of topics that the run should copy, but that this user may not see.
+    pub(super) hidden_topics: Result<usize, String>,
+    /// The transactional ids whose commits still lack markers.
+    pub(super) unfinished_commits: BTreeSet<String>,
+    pub(super) inexact_queues: Vec<String>,
+    pub(super) missing_dead_letter_topics: Vec<String>,
+}
+
+impl InventoryFacts<'_> {
+    pub(super) fn verdict(&self) -> Verdict {
+        let mut verdict = Verdict::default();
+        if let Some(former) = self.former {
+            self.judge_former_topics(former, &mut verdict);
+            self.judge_former_metadata(former, &mut verdict);
+        }
+        for id in &self.unfinished_commits {
+            verdict.add(Finding::new(backup::UNFINISHED_COMMIT, Subject::Other(printable(id))));
+        }
+        for queue in &self.inexact_queues {
+            verdict.add(Finding::new(backup::INEXACT_QUEUE, Subject::Group(printable(queue))));
+        }
+        for topic in &self.missing_dead_letter_topics {
+            let subject = Subject::Topic(printable(topic));
+            verdict.add(Finding::new(backup::MISSING_DEAD_LETTERS, subject));
+        }
+        let hidden = self.hidden_topics.as_ref().copied();
+        let hidden = verdict.checked(backup::UNCOUNTED_TOPICS, Subject::Everything, hidden);
+        if let Some(hidden @ 1..) = hidden {
+            let finding = Finding::new(backup::HIDDEN_TOPICS, Subject::Everything);
+            verdict.add(finding.with("topics", count(hidden, "topic")));
+        }
+        verdict
+    }
+
+    /// After a mistake in the cluster, the backup may have the only copy of a topic.
+    fn judge_former_topics(&self, former: &Manifest, verdict: &mut Verdict) {
+        let mut missing = Vec::new();
+        let mut shortened = Vec::new();
+        for topic in &former.topics {
+            let Some(&copied) = self.partition_counts.get(&topic.id) else {
+                missing.push(topic);
+                continue;
+            };
+            for index in (0..).take(topic.partitions.len()).skip(copied) {
+                let subject = PartitionName::new(topic, PartitionIndex::new(index)).subject();
+                let finding = Finding::new(backup::MISSING_PARTITION, subject);
+                verdict.add(finding.with("topic", &topic.name));
+            }
+            if self.is_without_remote && topic.is_tiered() && !topic.is_without_remote() {
+                shortened.push(topic);
+            }
+        }
+        verdict.extend(of_topics(backup::MISSING_TOPIC, &missing, "topic"));
+        verdict.extend(of_topics(backup::DROPPED_HISTORY, &shortened, "tiered topic"));
+    }
+
+    fn judge_former_metadata(&self, former: &Manifest, verdict: &mut Verdict) {
+        if former.access.is_some() && !self.has_access {
+            let subject = Subject::Other("users, ACLs and quotas".to_owned());
+            verdict.add(Finding::new(backup::MISSING_USERS, subject));
+        }
+        for group in &self.hidden_groups {
+            let finding = Finding::new(backup::HIDDEN_GROUP, Subject::Group(printable(group)));
+            verdict.add(finding.with("groups", count(self.hidden_groups.len(), "group")));
+        }
+        if !former.settings.is_empty() && !self.has_settings {
+            let subject = Subject::Other("the cluster's settings".to_owned());
+            verdict.add(Finding::new(backup::HIDDEN_SETTINGS, subject));
+        }
+    }
+}
+
+/// A finding for each topic. Its detail `topics` counts the topics with this noun.
+fn of_topics(code: &'static Code, topics: &[&Topic], noun: &str) -> Verdict {
+    let counted = count(topics.len(), noun);
+    let subjects = topics.iter().map(|topic| Subject::Topic(topic.name.to_string()));
+    subjects.map(|subject| Finding::new(code, subject).with("topics", &counted)).collect()
+}
+
+/// A log, and its copy from the former run.
+pub(super) struct LogFacts<'a> {
+    pub(super) name: PartitionName<'a>,
+    pub(super) former: Option<&'a Partition>,
+    pub(super) log_start: i64,
+    /// The offsets that the backup will have. With `--without-remote`, they begin at the local
+    /// start.
+    pub(super) wanted: Range<i64>,
+    pub(super) is_without_remote: bool,
+    /// Whether the log has other records in place of the former copy's last records.
+    pub(super) is_replaced: bool,
+}
+
+impl LogFacts<'_> {
+    pub(super) fn verdict(&self) -> Verdict {
+        let mut verdict = Verdict::default();
+        let Some(former) = self.former else { return verdict };
+        if former.log_end < self.log_start {
+            let uncopied = former.log_end..self.log_start;
+            verdict.add(self.name.records(backup::UNCOPIED_RECORDS, uncopied));
+        }
+        if self.has_lost_records(former) {
+            // The comparison does not tell where the two histories part.
+            let doubtful = former.log_start.max(self.wanted.start)..former.log_end;
+            verdict.add(self.name.records(backup::LOST_RECORDS, doubtful));
+        }
+        verdict
+    }
+
+    /// The part of the former copy that the log continues; `None` if the copy must begin anew.
+    pub(super) fn kept(&self) -> Option<Partition> {
+        let former = self.former?;
+        let start = self.wanted.start;
+        if former.log_end <= start || self.has_lost_records(former) {
+            return None;
+        }
+        let adds_history = former.remote_start.is_some() && !self.is_without_remote;
+        // A copy without records cannot show that the log was replaced below the copy's start.
+        let has_no_records = former.segments.iter().all(Segment::is_gap);
+        if start < former.log_start && (adds_history || has_no_records) {
+            return None;
+        }
+        let mut kept = Partition { log_start: start.max(former.log_start), ..former.clone() };
+        kept.segments.retain(|segment| segment.end_offset > start);
+        Some(kept)
+    }
+
+    fn has_lost_records(&self, former: &Partition) -> bool {
+        self.wanted.start < former.log_end && (self.wanted.end < former.log_end || self.is_replaced)
+    }
+}
+
+/// The faults in the files of earlier runs that the copy of a partition would use again.
+#[derive(Default)]
+pub(super) struct ReuseFacts {
+    /// The reason why the end of these files could not be compared with the log.
+    pub(super) comparison_failure: Option<String>,
+    pub(super) has_damaged_file: bool,
+    pub(super) lost_ranges: Vec<Range<i64>>,
+}
+
+impl ReuseFacts {
+    pub(super) fn verdict(&self, name: PartitionName<'_>) -> Verdict {
+        let mut verdict = of_lost_ranges(name, &self.lost_ranges);
+        let comparison = self.comparison_failure.as_ref().map_or(Ok(()), Err);
+        verdict.checked(backup::UNCOMPARED_RECORDS, name.subject(), comparison);
+        if self.has_damaged_file {
+            verdict.add(Finding::new(backup::DAMAGED_FILE, name.subject()));
+        }
+        verdict
+    }
+}
+
+pub(super) fn of_lost_ranges(name: PartitionName<'_>, ranges: &[Range<i64>]) -> Verdict {
+    ranges.iter().map(|range| name.records(backup::LOST_RANGE, range.clone())).collect()
+}
+
+/// The verdict on copying a lost range in place of records that are `damaged` in the cluster.
+pub(super) fn of_damage(
+    name: PartitionName<'_>,
+    former: Option<&Partition>,
+    damaged: Range<i64>,
+) -> Verdict {
+    let mut verdict = Verdict::default();
+    verdict.add(name.records(backup::DAMAGED_RECORDS, damaged.clone()));
+    if let Some(former) = former {
+        let copied = damaged.start.max(former.log_start)..damaged.end.min(former.log_end);
+        let has_them = |file: &Segment| {
+            !file.is_gap() && file.base_offset < copied.end && copied.start < file.end_offset
+        };
+        if !copied.is_empty() && former.segments.iter().any(has_them) {
+            verdict.add(name.records(backup::LAST_COPY, copied));
+        }
+    }
+    verdict.add(name.records(backup::LOST_RANGE, damaged));
+    verdict
+}
+
+/// The verdict on a copy that has met compacted batches, and has taken `elapsed_ms`.
+pub(super) fn of_compacted_copy(
+    name: PartitionName<'_>,
+    elapsed_ms: i64,
+    delete_retention_ms: i64,
+) -> Verdict {
+    let mut verdict = Verdict::default();
+    if elapsed_ms > delete_retention_ms {
+        verdict.add(Finding::new(backup::SLOW_COPY, name.subject()));
+    }
+    verdict
+}
+
+/// Names the records that the new manifest leaves out on purpose, or for lack of a right.
+pub(super) fn of_manifest(manifest: &Manifest, may_read_schemas: bool) -> Verdict {
+    let mut verdict = Verdict::default();
+    if !may_read_schemas {
+        verdict.add(Finding::new(backup::HIDDEN_SCHEMAS, Subject::Topic(SCHEMAS_TOPIC.to_owned())));
+    }
+    for topic in manifest.topics.iter().filter(|topic| topic.is_without_remote()) {
+        verdict.add(Finding::new(backup::ONLY_IN_STORE, Subject::Topic(topic.name.to_string())));
+    }
+    verdict
+}
+
+#[cfg(test)]
+pub(super) mod tests;

@@ -1,0 +1,286 @@
+//! A case for each code, and the samples that other tests of verdicts share.
+
+mod random;
+
+use thalweg_broker::config::REMOTE_STORAGE_ENABLE;
+use thalweg_protocol::batch::HEADER_BYTES;
+use thalweg_verdicts::table::backup::PRUNE;
+
+use super::*;
+use crate::backup::losses;
+use crate::backup::manifest::AccessFile;
+
+const CLUSTER: ClusterId = ClusterId::from_bytes([1; 16]);
+
+/// The topic `tN` for the number N.
+pub(in crate::backup) fn topic(number: u8, partitions: Vec<Partition>) -> Topic {
+    Topic {
+        name: TopicName::new(&format!("t{number}")).unwrap(),
+        id: TopicId::from_bytes([number; 16]),
+        replication_factor: 1,
+        is_automatic: true,
+        settings: BTreeMap::new(),
+        defaults: BTreeMap::new(),
+        partitions,
+    }
+}
+
+/// The first partition of the topic.
+pub(in crate::backup) fn name(topic: &Topic) -> PartitionName<'_> {
+    PartitionName::new(topic, PartitionIndex::new(0))
+}
+
+fn tiered(mut topic: Topic) -> Topic {
+    topic.settings.insert(REMOTE_STORAGE_ENABLE.to_owned(), "true".to_owned());
+    topic
+}
+
+fn manifest(topics: Vec<Topic>) -> Manifest {
+    Manifest {
+        cluster: CLUSTER,
+        run: 1,
+        started_at: 0,
+        topics,
+        groups: Vec::new(),
+        access: None,
+        settings: BTreeMap::new(),
+        earlier: Vec::new(),
+    }
+}
+
+/// A file with records.
+fn file(offsets: Range<i64>) -> Segment {
+    Segment { run: 1, base_offset: offsets.start, end_offset: offsets.end, bytes: 1_000, crc32c: 0 }
+}
+
+/// The file of a lost range.
+fn gap(offsets: Range<i64>) -> Segment {
+    Segment { bytes: HEADER_BYTES as u64, ..file(offsets) }
+}
+
+/// A copy of these offsets in one file.
+fn copy(offsets: Range<i64>) -> Partition {
+    let empty = Partition::empty(offsets.start, 0);
+    Partition { log_end: offsets.end, segments: vec![file(offsets)], ..empty }
+}
+
+/// The facts of a user who sees everything, in a cluster that has these topics.
+fn inventory<'a>(former: Option<&'a Manifest>, topics: &[Topic]) -> InventoryFacts<'a> {
+    InventoryFacts {
+        former,
+        partition_counts: topics.iter().map(|topic| (topic.id, topic.partitions.len())).collect(),
+        is_without_remote: false,
+        has_access: true,
+        has_settings: true,
+        hidden_groups: Vec::new(),
+        hidden_topics: Ok(0),
+        unfinished_commits: BTreeSet::new(),
+        inexact_queues: Vec::new(),
+        missing_dead_letter_topics: Vec::new(),
+    }
+}
+
+/// The facts of a log with these offsets, which agrees with its `former` copy.
+fn log<'a>(topic: &'a Topic, former: &'a Partition, offsets: Range<i64>) -> LogFacts<'a> {
+    LogFacts {
+        name: name(topic),
+        former: Some(former),
+        log_start: offsets.start,
+        wanted: offsets,
+        is_without_remote: false,
+        is_replaced: false,
+    }
+}
+
+/// Also fills the template of each code, which fails if a finding lacks a detail.
+#[track_caller]
+fn check(verdict: &Verdict, expected: &[&Code]) {
+    assert_eq!(verdict.codes(), expected, "{:?}", verdict.rule(&[]));
+    for finding in verdict.findings() {
+        assert!(!finding.message().contains('{'), "{finding:?}");
+    }
+}
+
+#[test]
+fn only_an_update_is_refused_after_lost_metadata() {
+    let former = manifest(Vec::new());
+    let verdict = |former, has_lost_metadata, can_check_metadata| {
+        let folder = "backup".to_owned();
+        ClusterFacts { folder, former, cluster: CLUSTER, has_lost_metadata, can_check_metadata }
+            .verdict()
+    };
+    let failed = || Err("timeout".to_owned());
+    check(&verdict(Some(&former), Ok(false), true), &[]);
+    check(&verdict(Some(&former), Ok(true), true), &[backup::LOST_METADATA]);
+    check(&verdict(Some(&former), failed(), true), &[backup::UNCHECKED_UPDATE]);
+    check(&verdict(Some(&former), failed(), false), &[backup::UNCHECKED_UPDATE]);
+    check(&verdict(None, Ok(true), true), &[backup::OUTDATED_SETTINGS]);
+    check(&verdict(None, failed(), true), &[backup::UNCHECKED_METADATA]);
+    check(&verdict(None, failed(), false), &[]);
+}
+
+#[test]
+fn no_option_accepts_another_cluster() {
+    let former = manifest(Vec::new());
+    let facts = ClusterFacts {
+        folder: "backup".to_owned(),
+        former: Some(&former),
+        cluster: ClusterId::from_bytes([2; 16]),
+        has_lost_metadata: Ok(false),
+        can_check_metadata: true,
+    };
+    check(&facts.verdict(), &[backup::OTHER_CLUSTER]);
+    assert_eq!(facts.verdict().rule(&[PRUNE]).refusals.len(), 1);
+}
+
+#[test]
+fn missing_topics_and_partitions_need_prune() {
+    let former = manifest(vec![topic(1, vec![copy(0..2), copy(0..2)]), topic(2, Vec::new())]);
+    check(&inventory(Some(&former), &former.topics).verdict(), &[]);
+    let verdict = inventory(Some(&former), &[topic(1, vec![copy(0..2)])]).verdict();
+    check(&verdict, &[backup::MISSING_PARTITION, backup::MISSING_TOPIC]);
+    assert!(verdict.names_record("t1", 1, 0) && !verdict.names_record("t1", 0, 0));
+    assert_eq!(verdict.rule(&[]).refusals.len(), 2);
+    assert_eq!(verdict.rule(&[PRUNE]).warnings.len(), 2);
+}
+
+#[test]
+fn only_a_copied_history_can_be_dropped() {
+    let local = Partition { remote_start: Some(0), ..copy(5..7) };
+    let former = manifest(vec![
+        topic(1, vec![copy(0..7)]),
+        tiered(topic(2, vec![copy(0..7)])),
+        tiered(topic(3, vec![local])),
+    ]);
+    let whole = inventory(Some(&former), &former.topics);
+    check(&whole.verdict(), &[]);
+    let verdict = InventoryFacts { is_without_remote: true, ..whole }.verdict();
+    check(&verdict, &[backup::DROPPED_HISTORY]);
+    assert!(verdict.names_record("t2", 0, 0));
+
+    let verdict = of_manifest(&former, true);
+    check(&verdict, &[backup::ONLY_IN_STORE]);
+    assert!(verdict.names_record("t3", 0, 0));
+}
+
+#[test]
+fn user_with_fewer_rights_needs_prune() {
+    let former = Manifest {
+        access: Some(AccessFile { crc32c: 0 }),
+        settings: BTreeMap::from([("balance".to_owned(), "off".to_owned())]),
+        ..manifest(Vec::new())
+    };
+    let facts = InventoryFacts {
+        has_access: false,
+        has_settings: false,
+        hidden_groups: vec!["auditors".to_owned()],
+        ..inventory(Some(&former), &[])
+    };
+    let expected = [backup::MISSING_USERS, backup::HIDDEN_GROUP, backup::HIDDEN_SETTINGS];
+    check(&facts.verdict(), &expected);
+    assert_eq!(facts.verdict().rule(&[]).refusals.len(), 3);
+}
+
+#[test]
+fn incomplete_first_backup_only_warns() {
+    let facts = InventoryFacts {
+        has_access: false,
+        has_settings: false,
+        hidden_topics: Ok(2),
+        unfinished_commits: BTreeSet::from(["import".to_owned()]),
+        inexact_queues: vec!["mails".to_owned()],
+        missing_dead_letter_topics: vec!["dead".to_owned()],
+        ..inventory(None, &[])
+    };
+    let expected = [
+        backup::UNFINISHED_COMMIT,
+        backup::INEXACT_QUEUE,
+        backup::MISSING_DEAD_LETTERS,
+        backup::HIDDEN_TOPICS,
+    ];
+    check(&facts.verdict(), &expected);
+    assert!(facts.verdict().rule(&[]).refusals.is_empty());
+
+    let facts = InventoryFacts { hidden_topics: Err("denied".to_owned()), ..inventory(None, &[]) };
+    check(&facts.verdict(), &[backup::UNCOUNTED_TOPICS]);
+    check(&of_manifest(&manifest(Vec::new()), false), &[backup::HIDDEN_SCHEMAS]);
+}
+
+#[test]
+fn copy_is_kept_only_if_the_log_continues_it() {
+    let topic = topic(1, Vec::new());
+    let former = copy(2..6);
+    let cases: [(_, _, &[&Code], _); 7] = [
+        (2..9, false, &[], Some(2)),
+        (4..6, false, &[], Some(4)),
+        (0..9, false, &[], Some(2)),
+        (6..9, false, &[], None),
+        (7..9, false, &[backup::UNCOPIED_RECORDS], None),
+        (2..5, false, &[backup::LOST_RECORDS], None),
+        (2..9, true, &[backup::LOST_RECORDS], None),
+    ];
+    for (offsets, is_replaced, expected, kept_start) in cases {
+        let facts = LogFacts { is_replaced, ..log(&topic, &former, offsets) };
+        check(&facts.verdict(), expected);
+        assert_eq!(facts.kept().map(|kept| kept.log_start), kept_start, "{:?}", facts.wanted);
+    }
+}
+
+/// A broker has started from an older data folder, and has written other records at the offsets
+/// that it had deleted.
+#[test]
+fn empty_copy_hides_no_earlier_records() {
+    let topic = topic(1, Vec::new());
+    let former = Partition::empty(5, 0);
+    assert!(log(&topic, &former, 0..9).kept().is_none());
+}
+
+#[test]
+fn faults_of_reused_files_only_warn() {
+    let topic = topic(1, Vec::new());
+    check(&ReuseFacts::default().verdict(name(&topic)), &[]);
+    let facts = ReuseFacts {
+        comparison_failure: Some("timeout".to_owned()),
+        has_damaged_file: true,
+        lost_ranges: vec![1..2, 4..6],
+    };
+    let verdict = facts.verdict(name(&topic));
+    let expected =
+        [backup::LOST_RANGE, backup::LOST_RANGE, backup::UNCOMPARED_RECORDS, backup::DAMAGED_FILE];
+    check(&verdict, &expected);
+    assert!(verdict.rule(&[]).refusals.is_empty());
+}
+
+#[test]
+fn lost_range_replaces_copied_records_only_with_prune() {
+    let topic = topic(1, Vec::new());
+    let former = Partition { segments: vec![file(0..4), gap(4..5), file(5..8)], ..copy(2..8) };
+    let skipped = [backup::DAMAGED_RECORDS, backup::LOST_RANGE];
+    check(&of_damage(name(&topic), None, 3..4), &skipped);
+    for not_copied in [1..2, 4..5, 8..9] {
+        check(&of_damage(name(&topic), Some(&former), not_copied), &skipped);
+    }
+    let verdict = of_damage(name(&topic), Some(&former), 4..6);
+    check(&verdict, &[backup::DAMAGED_RECORDS, backup::LAST_COPY, backup::LOST_RANGE]);
+    assert_eq!(verdict.rule(&[backup::SKIP_DAMAGED]).refusals.len(), 1);
+    assert!(verdict.rule(&[backup::SKIP_DAMAGED, PRUNE]).refusals.is_empty());
+}
+
+#[test]
+fn compacted_copy_must_be_faster_than_tombstones_expire() {
+    let topic = topic(1, Vec::new());
+    check(&of_compacted_copy(name(&topic), 1_000, 1_000), &[]);
+    check(&of_compacted_copy(name(&topic), 1_001, 1_000), &[backup::SLOW_COPY]);
+}
+
+#[test]
+fn dropped_records_share_one_message() {
+    let former = manifest(vec![topic(1, vec![copy(0..4), copy(0..4), copy(0..4)])]);
+    let later = manifest(vec![topic(1, vec![copy(1..4), copy(0..9), copy(7..9)])]);
+    check(&losses::verdict(&later, &later), &[]);
+    let verdict = losses::verdict(&former, &later);
+    check(&verdict, &[backup::DROPPED_RECORDS, backup::DROPPED_RECORDS]);
+    let message = "the backup has dropped records that the cluster no longer has, in 2 partitions: \
+                   t1:0 (offsets 0 to 0), t1:2 (offsets 0 to 3)";
+    assert_eq!(verdict.rule(&[]).warnings, [message]);
+}
