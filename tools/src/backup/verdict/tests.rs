@@ -95,10 +95,8 @@ fn log<'a>(topic: &'a Topic, former: &'a Partition, offsets: Range<i64>) -> LogF
 /// Also fills the template of each code, which fails if a finding lacks a detail.
 #[track_caller]
 fn check(verdict: &Verdict, expected: &[&Code]) {
-    assert_eq!(verdict.codes(), expected, "{:?}", verdict.rule(&[]));
-    for finding in verdict.findings() {
-        assert!(!finding.message().contains('{'), "{finding:?}");
-    }
+    let ruling = verdict.rule(&[]);
+    assert_eq!(verdict.codes(), expected, "{ruling:?}");
 }
 
 #[test]
