@@ -1,5 +1,126 @@
 //! The codes of `thalweg queue redrive`.
+//!
+//! The leader of a job checks and redrives its letter in one step. So a refusal concerns only the
+//! letters that it names, and the other letters are redriven.
 
 use crate::code::codes;
 
-codes! {}
+/// Redrives a letter although its job may have run since it died.
+pub const FORCE: &str = "--force";
+
+codes! {
+    /// Retention or a command has deleted the job's record.
+    GONE = "gone", Lost, Refuse,
+        "{letters} cannot be redriven: the original is no longer in topic {topic}", "";
+
+    /// Another record has the job's offset, because the topic was created again or its log was
+    /// replaced.
+    DIFFERS = "differs", Lost, Refuse,
+        "{letters} cannot be redriven: the record in topic {topic} differs from the letter", "";
+
+    /// An unfinished job has the offset that the letter names, but was written after the letter.
+    NEWER = "newer", Unknown, Refuse,
+        "{letters} cannot be redriven: the unfinished job in topic {topic} is newer than the \
+         letter, so it is another job, unless its timestamp was in the future",
+        "";
+
+    /// The queue no longer reads the job's topic.
+    TOPIC_GONE = "topic-gone", Lost, Refuse,
+        "{letters} cannot be redriven: topic {topic} was deleted, or has left the queue", "";
+
+    /// This follows one of the four entries above if the letter has the job's key and value. The
+    /// output has the `republish` command that publishes them.
+    ONLY_COPY = "only-copy", Unknown, Refuse,
+        "After a reset or a deletion of the topic, the queue cannot tell whether an earlier \
+         redrive has run a job",
+        ". Publishing the copy makes a new job, which other readers of the topic see, too:";
+
+    /// This takes the place of `only-copy` if the letter lacks the job's key and value.
+    NO_COPY = "no-copy", Lost, Refuse, "There is no copy to publish in {positions}", "";
+
+    /// The queue remembers only a limited number of redrives, and none from before a reset.
+    FORGOTTEN = "forgotten", Unknown, RefuseWithout(FORCE),
+        "{letters} cannot be redriven: the queue has forgotten its earlier redrives, for example \
+         by a reset, so a job could run twice",
+        ". `thalweg queue redrive` with `--force` accepts that risk for {positions}";
+
+    /// `migrate rescue` has brought the letter from the source. Force it only if its job has not
+    /// succeeded here; otherwise name the other letters. A letter needs the option only once.
+    RESCUED = "rescued", Unknown, RefuseWithout(FORCE),
+        "{letters} cannot be redriven: the job of a rescued letter has died in another cluster, \
+         and may have succeeded here, so it could run twice",
+        ". `thalweg queue redrive` with `--force` accepts that risk for {positions}";
+
+    /// A part of the dead-letter topic is damaged, deleted, or behind an open transaction.
+    UNREAD = "unread", Unknown, Refuse, "letters were not read in {gaps}", "";
+
+    /// A leader has refused the request, or has not responded. It may have redriven some jobs.
+    FAILED = "failed", Unknown, Refuse, "cannot redrive the jobs in {subjects}: {cause}", "";
+
+    /// A partition takes 20,000 unfinished redriven jobs.
+    FULL = "full", Lost, Refuse,
+        "there is no room for further unfinished jobs in {subjects}",
+        "; a repetition continues once workers have finished some";
+
+    /// The leader has not yet recorded that these letters are written.
+    STILL_DEAD = "still-dead", Lost, Refuse,
+        "the queue is still writing the letters of {jobs}", "";
+
+    /// A signal has ended the command before all leaders had responded.
+    INTERRUPTED = "interrupted", Unknown, Refuse, "the redrive was interrupted", "";
+
+    /// This follows the four entries above, and counts the jobs that they have left.
+    REMAINING = "remaining", Unknown, Refuse,
+        "repeat the redrive for {jobs}", "; no job runs twice by that";
+
+    /// An earlier redrive has either run these jobs, or found that they cannot run. The queue does
+    /// not remember which, so keep the output of a redrive that fails.
+    REPEATED = "repeated", Unknown, Warn,
+        "left out {letters} with which an earlier redrive has dealt", "";
+
+    /// An unfinished job has the offset that the letter names, for example after a reset.
+    UNFINISHED = "unfinished", Unknown, Warn,
+        "left out {letters} whose job is unfinished, and runs anyway",
+        ". In a topic that was created again, an unfinished job is not the job of an older \
+         letter; then repeat the redrive once that job is finished";
+
+    /// The redrive could not rule out `differs` and `newer` for the unfinished jobs.
+    UNCOMPARED = "uncompared", Unknown, Warn,
+        "not all unfinished jobs were compared with their letters: {cause}", "";
+
+    /// With `--force`, the leaders do not say which letters were `forgotten` or `rescued`.
+    FORCED = "forced", Unknown, RefuseWithout(FORCE),
+        "with --force, {jobs} may have run before, and would then run twice", "";
+
+    /// A dry run asks no leader.
+    UNASKED = "unasked", Unknown, Warn,
+        "only the redrive itself finds the letters that were redriven before, and the originals \
+         that are gone",
+        "";
+
+    /// A dry run has found letters of a topic that its user cannot see in the queue.
+    HIDDEN_TOPIC = "hidden-topic", Unknown, Warn,
+        "the redrive would fail for {jobs} in topics that this user may not describe, or that are \
+         gone",
+        "";
+
+    /// A dry run has found letters that the redrive may refuse as `rescued`.
+    NEEDS_FORCE = "needs-force", Unknown, Warn,
+        "the redrive needs --force for {rescued_letters}, unless it was forced before", "";
+
+    /// The records of these jobs were deleted, perhaps before a worker had finished them. The
+    /// output has the `republish` commands.
+    LOST_JOBS = "lost-jobs", Unknown, Warn,
+        "the queue has {lost_jobs}, and cannot tell whether the jobs of these letters have run \
+         since their redrive",
+        "; publish only the copies of those that have neither run nor been published:";
+
+    /// Like `lost-jobs`, in a queue that has counted no lost job.
+    DELETED_JOBS = "deleted-jobs", Unknown, Warn,
+        "the originals are gone, and the queue cannot tell whether the jobs of these letters have \
+         run since their redrive",
+        "; publish only the copies of those that have neither run nor been published:";
+
+    /// The jobs are ready, but no worker gets them yet.
+    PAUSED = "paused", Proven, Warn, "the queue is paused, so the jobs run once it is resumed", "";
+}

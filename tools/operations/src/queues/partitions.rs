@@ -36,7 +36,7 @@ impl fmt::Display for Source {
 }
 
 /// The partitions of a queue in the topics that exist, and that the user may see.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Sources {
     pub(super) group: String,
     pub(super) all: BTreeSet<Source>,

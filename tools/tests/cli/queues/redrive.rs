@@ -217,18 +217,6 @@ fn republished_jobs_keep_their_order_and_lose_their_delay() {
 }
 
 #[test]
-#[ignore = "slow: waits until the leader reports the loss"]
-fn job_lost_after_a_redrive_leads_to_its_letter() {
-    let (_folder, broker) = with_dead_jobs(1);
-    assert_eq!(redrive(&broker, "--all"), (1, 0));
-    run(&broker, "topic delete-records jobs --before 1 --yes").good();
-    until_blocking("the redrive mentions the loss", || {
-        let summary = json_of(&broker, "queue redrive mail --all")["summary"].to_string();
-        summary.contains("1 lost job") && summary.contains("republish dlq.mail 0/0 --to jobs")
-    });
-}
-
-#[test]
 fn deletion_of_a_dead_letter_topic_warns() {
     let (_folder, broker) = started("", "");
     // Without a confirmation, nothing is deleted.

@@ -1,9 +1,5 @@
-//! Carries out a *redrive*, which lets the dead jobs of a queue run again at their own offsets.
-//!
-//! A *letter* is the record about a dead job in the dead-letter topic; it names the job's partition
-//! (`Source`) and offset. `Redrive::plan` reads the chosen letters, `execute` sends them to the
-//! leaders of their jobs, and `finish` reports. A letter is *stranded* if its job cannot run again,
-//! for example because its record is gone. A job is *lost* if retention deleted it unfinished.
+//! The I/O of a redrive. [`Redrive::plan`] reads the chosen letters, `execute` sends them to the
+//! leaders of their jobs, and `finish` reports. All that they learn goes into the [`Ledger`].
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -14,10 +10,11 @@ use thalweg_client::{
     Admin, Client, ConsumedRecord, JobOutcome, Offset, OffsetQuery, PartitionRange, TopicId,
 };
 
-use super::plan::{self, Entry};
-use super::report::{Cause, RedriveReport, StrandedLetters, Stranding};
+use super::ledger::Ledger;
+use super::plan::Entry;
+use super::report::RedriveReport;
 use crate::queues::letters::{Letter, letter_topic, scan};
-use crate::queues::partitions::{IN_FLIGHT_MAX, Source, Sources, failure_of};
+use crate::queues::partitions::{IN_FLIGHT_MAX, Source, Sources};
 use crate::queues::position::LetterRange;
 use crate::read::{Gap, Place, ReadRequest};
 use crate::values::{self, count};
@@ -74,29 +71,12 @@ pub async fn redrive(
 #[derive(Debug)]
 pub struct Redrive {
     client: Client,
-    sources: Sources,
-    is_forced: bool,
-    /// The letters that are not sent yet, by the partitions of their jobs.
-    pending: BTreeMap<Source, VecDeque<Entry>>,
-    /// The offset of each job with the position of its letter. The report sorts by that offset, so
-    /// that the commands that it suggests keep the order of a key.
-    stranded: BTreeMap<Stranding, Vec<(Offset, Place)>>,
+    ledger: Ledger,
     /// The log starts of the jobs' partitions, below which a job may be lost. Only fetched for
     /// repeated letters.
     log_starts: BTreeMap<Source, Offset>,
     /// No log start is fetched after a failure, because each could take a whole timeout.
     has_lookup_failed: bool,
-    /// The letters of earlier redrives whose jobs may have been stranded or lost, by the jobs'
-    /// topic.
-    possibly_lost: BTreeMap<String, Vec<(Offset, Place)>>,
-    /// The letters at whose offsets the leaders have unfinished jobs, which may be other jobs.
-    unfinished: BTreeMap<Source, Vec<Entry>>,
-    /// The partitions that have no room for further jobs.
-    full: BTreeSet<Source>,
-    failed: BTreeMap<Source, Failure>,
-    /// The jobs whose letters their leaders have not recorded as written.
-    still_dead: u64,
-    report: RedriveReport,
     _memory: Reservation,
 }
 
@@ -125,15 +105,23 @@ impl Redrive {
             );
             return Err(Failure::new(FailureKind::NotFound, text));
         }
-        let unread = Gap::describe_all(&topic, &gaps).into_iter();
-        let report = RedriveReport {
-            group: group.to_owned(),
-            dead_letter_topic: topic,
-            letters: letters.count as u64,
-            problems: unread.map(|gap| format!("letters were not read in {gap}")).collect(),
-            ..RedriveReport::default()
+        let mut ledger = Ledger {
+            sources,
+            letter_topic: topic,
+            is_forced: request.force,
+            gaps,
+            ..Ledger::default()
         };
-        Ok(Self::new(client.clone(), sources, letters, report, request.force))
+        for (source, entries) in letters.entries {
+            ledger.add(source, entries, &letters.read_starts);
+        }
+        Ok(Self {
+            client: client.clone(),
+            ledger,
+            log_starts: BTreeMap::new(),
+            has_lookup_failed: false,
+            _memory: letters.memory,
+        })
     }
 
     async fn find_log_start(&mut self, admin: &Admin, source: &Source) {
@@ -145,54 +133,15 @@ impl Redrive {
         }
     }
 
-    fn new(
-        client: Client,
-        sources: Sources,
-        letters: Letters<'_>,
-        report: RedriveReport,
-        is_forced: bool,
-    ) -> Self {
-        let mut redrive = Self {
-            client,
-            sources,
-            is_forced,
-            pending: BTreeMap::new(),
-            stranded: BTreeMap::new(),
-            log_starts: BTreeMap::new(),
-            has_lookup_failed: false,
-            possibly_lost: BTreeMap::new(),
-            unfinished: BTreeMap::new(),
-            full: BTreeSet::new(),
-            failed: BTreeMap::new(),
-            still_dead: 0,
-            report,
-            _memory: letters.memory,
-        };
-        for (source, mut entries) in letters.entries {
-            plan::prepare(&mut entries, &letters.read_starts);
-            redrive.report.jobs += entries.len() as u64;
-            // A topic that is not listed may only be hidden. Its leader then names the missing
-            // right.
-            if redrive.sources.all.contains(&source) || redrive.sources.hidden_topics > 0 {
-                redrive.pending.insert(source, entries.into());
-                continue;
-            }
-            for entry in &entries {
-                redrive.strand(&source, Cause::TopicGone, entry);
-            }
-        }
-        redrive
-    }
-
     /// Sends the letters. If the future is dropped, [`Self::finish`] still reports the answers so
     /// far.
     pub async fn execute(&mut self, admin: &Admin, mut progress: impl FnMut(RedriveProgress)) {
-        self.report.executed = true;
-        let total = self.pending_count();
+        self.ledger.is_executed = true;
+        let total = self.ledger.pending_count();
         loop {
-            progress(RedriveProgress { done: total - self.pending_count(), total });
+            progress(RedriveProgress { done: total - self.ledger.pending_count(), total });
             let mut requests = Vec::new();
-            for (source, entries) in self.sendable().take(IN_FLIGHT_MAX) {
+            for (source, entries) in self.ledger.sendable().take(IN_FLIGHT_MAX) {
                 requests.push(self.send(admin, source, entries));
             }
             if requests.is_empty() {
@@ -207,18 +156,16 @@ impl Redrive {
                         {
                             Box::pin(self.find_log_start(admin, &source)).await;
                         }
-                        self.record(&source, outcomes);
+                        let log_start = self.log_starts.get(&source).copied();
+                        self.ledger.record(&source, outcomes, log_start);
                     }
-                    Err(failure) => drop(self.failed.insert(source, failure)),
+                    Err(failure) => self.ledger.fail(source, failure),
                 }
             }
         }
-        while let Some((source, entries)) = self.unfinished.pop_first() {
+        while let Some((source, entries)) = self.ledger.uncompared.pop_first() {
             if let Err(failure) = Box::pin(self.strand_mismatches(&source, entries)).await {
-                self.report.summary.push(format!(
-                    "not all unfinished jobs were compared with their letters: {}",
-                    failure.into_text()
-                ));
+                self.ledger.comparison_failure = Some(failure.into_text());
                 // Each further failure could take a whole timeout.
                 break;
             }
@@ -249,8 +196,7 @@ impl Redrive {
                 let first = group.partition_point(|entry| entry.job < record.offset);
                 for entry in group[first..].iter().take_while(|entry| entry.job == record.offset) {
                     if let Some(cause) = entry.mismatch(record) {
-                        self.report.unfinished -= 1;
-                        self.strand(source, cause, entry);
+                        self.ledger.strand(source, cause, entry);
                     }
                 }
                 Ok(())
@@ -267,134 +213,16 @@ impl Redrive {
         entries: &VecDeque<Entry>,
     ) -> (Source, Result<Vec<JobOutcome>, Failure>) {
         let batch = entries.iter().take(BATCH_MAX);
-        let changes: Vec<_> = batch.map(|entry| entry.change(self.is_forced)).collect();
-        let group = &self.sources.group;
+        let changes: Vec<_> = batch.map(|entry| entry.change(self.ledger.is_forced)).collect();
+        let group = &self.ledger.sources.group;
         let outcomes = admin.change_jobs(group, &source.topic, source.index(), changes).await;
         (source.clone(), outcomes.map_err(Failure::from))
-    }
-
-    fn sendable(&self) -> impl Iterator<Item = (&Source, &VecDeque<Entry>)> {
-        self.pending.iter().filter(|(source, entries)| {
-            !entries.is_empty() && !self.full.contains(source) && !self.failed.contains_key(source)
-        })
-    }
-
-    fn pending_count(&self) -> u64 {
-        self.pending.values().map(|entries| entries.len() as u64).sum()
-    }
-
-    /// The outcomes are those of the first pending letters of the partition.
-    fn record(&mut self, source: &Source, outcomes: Vec<JobOutcome>) {
-        let mut entries = self.pending.remove(source).unwrap_or_default();
-        for outcome in outcomes {
-            let Some(entry) = entries.pop_front() else { break };
-            match outcome {
-                JobOutcome::Changed => self.report.redriven += 1,
-                JobOutcome::Repeated => self.note_repeated(source, &entry),
-                JobOutcome::Unfinished => {
-                    self.report.unfinished += 1;
-                    self.unfinished.entry(source.clone()).or_default().push(entry);
-                }
-                JobOutcome::Gone => self.strand(source, Cause::Gone, &entry),
-                JobOutcome::Differs => self.strand(source, Cause::Differs, &entry),
-                JobOutcome::Forgotten => self.strand(source, Cause::Forgotten, &entry),
-                JobOutcome::Dead => self.still_dead += 1,
-                JobOutcome::Full => {
-                    self.full.insert(source.clone());
-                    entries.push_back(entry);
-                }
-                other => {
-                    let text = format!("the leader reports {other:?} for letter {}", entry.letter);
-                    self.failed.insert(source.clone(), Failure::new(FailureKind::Conflict, text));
-                    entries.push_back(entry);
-                }
-            }
-        }
-        self.pending.insert(source.clone(), entries);
-    }
-
-    fn note_repeated(&mut self, source: &Source, entry: &Entry) {
-        self.report.repeated += 1;
-        let log_start = self.log_starts.get(source);
-        let may_be_gone = log_start.map_or(self.sources.lost_jobs > 0, |start| entry.job < *start);
-        if may_be_gone && entry.has_copy() {
-            self.possibly_lost
-                .entry(source.topic.clone())
-                .or_default()
-                .push((entry.job, entry.letter));
-        }
-    }
-
-    fn strand(&mut self, source: &Source, cause: Cause, entry: &Entry) {
-        let cause = if entry.is_rescued && !self.is_forced { Cause::Rescued } else { cause };
-        let stranding =
-            Stranding { topic: source.topic.clone(), cause, has_copy: entry.has_copy() };
-        self.stranded.entry(stranding).or_default().push((entry.job, entry.letter));
     }
 
     /// The report of a dry run, unless [`Self::execute`] was called. Fails if there is nothing to
     /// report but an error.
     pub fn finish(self) -> Result<RedriveReport, Failure> {
-        let remaining = self.pending_count() + self.still_dead;
-        let is_interrupted = self.report.executed && self.sendable().next().is_some();
-        let hidden = self.pending.iter().filter(|(source, _)| !self.sources.all.contains(*source));
-        let hidden_jobs: usize = hidden.map(|(_, entries)| entries.len()).sum();
-        let rescued = self.pending.values().flatten().filter(|entry| entry.is_rescued).count();
-        let mut report = RedriveReport { remaining, ..self.report };
-        if let Some(failure) = failure_of(self.failed) {
-            let failure = failure.map_text(|text| format!("cannot redrive the jobs in {text}"));
-            if remaining == report.jobs {
-                return Err(failure);
-            }
-            report.problems.push(failure.into_text());
-        }
-        if !self.full.is_empty() {
-            report.problems.push(format!(
-                "there is no room for further unfinished jobs in {}; a repetition continues once workers have finished some",
-                values::names(self.full.iter().map(ToString::to_string))
-            ));
-        }
-        if self.still_dead > 0 {
-            let jobs = count(self.still_dead, "job");
-            report.problems.push(format!("the queue is still writing the letters of {jobs}"));
-        }
-        if is_interrupted {
-            report.problems.push("the redrive was interrupted".to_owned());
-        }
-        if report.executed && remaining > 0 {
-            let jobs = count(remaining, "job");
-            report
-                .problems
-                .push(format!("repeat the redrive for {jobs}; no job runs twice by that"));
-        }
-        for (stranding, letters) in self.stranded {
-            let letters = in_job_order(letters);
-            report.stranded.push(StrandedLetters::new(
-                stranding,
-                &report.dead_letter_topic,
-                letters,
-            ));
-        }
-        report.conclude();
-        if !report.executed && hidden_jobs > 0 {
-            report.summary.push(format!(
-                "the redrive would fail for {} in topics that this user may not describe, or that are gone",
-                count(hidden_jobs, "job")
-            ));
-        }
-        if !report.executed && !self.is_forced && rescued > 0 {
-            let letters = count(rescued, "rescued letter");
-            report.summary.push(format!(
-                "the redrive needs --force for {letters}, unless it was forced before"
-            ));
-        }
-        for (topic, letters) in self.possibly_lost {
-            report.note_losses(self.sources.lost_jobs, &topic, &in_job_order(letters));
-        }
-        if self.sources.is_paused && report.redriven > 0 {
-            report.summary.push("the queue is paused, so the jobs run once it is resumed".into());
-        }
-        Ok(report)
+        RedriveReport::of(&self.ledger)
     }
 }
 
@@ -410,11 +238,6 @@ impl RedriveRequest {
         }
         self.letters.iter().map(|text| text.parse().map_err(Failure::usage)).collect()
     }
-}
-
-fn in_job_order(mut letters: Vec<(Offset, Place)>) -> Vec<String> {
-    letters.sort_unstable();
-    letters.into_iter().map(|(_, letter)| letter.to_string()).collect()
 }
 
 /// The offsets of the chosen letters, in their order; or those of all letters.

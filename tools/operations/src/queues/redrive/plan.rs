@@ -11,7 +11,6 @@ use std::num::NonZeroU64;
 use thalweg_client::{ConsumedRecord, JobChange, LetterRef, Offset, TimestampMs, TopicId};
 use thalweg_protocol::native::job_checksum;
 
-use super::report::Cause;
 use crate::queues::letters::{Letter, RESCUED_HEADER, place_of};
 use crate::read::Place;
 
@@ -26,6 +25,24 @@ pub(super) struct Entry {
     checksum: Option<NonZeroU64>,
     reference: LetterRef,
     pub(super) is_rescued: bool,
+}
+
+/// The reason why a redrive does not run a job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Cause {
+    Gone,
+    Differs,
+    Newer,
+    TopicGone,
+    Forgotten,
+    Rescued,
+}
+
+impl Cause {
+    /// Whether a forced redrive could still run the job from its own record.
+    pub(super) const fn yields_to_force(self) -> bool {
+        matches!(self, Self::Forgotten | Self::Rescued)
+    }
 }
 
 impl Entry {
@@ -119,22 +136,31 @@ mod tests {
 
     use super::*;
 
-    fn entry(letter: &str, job: i64, time: i64, checksum: u64) -> Entry {
-        let letter: Place = letter.parse().unwrap();
-        let partition = PartitionIndex::new(letter.partition);
-        let topic = TopicId::from_bytes([1; 16]);
-        let time = TimestampMs::new(time);
-        let reference = LetterRef::new(topic, partition, Offset::new(letter.offset), time, 1);
-        let checksum = NonZeroU64::new(checksum);
-        Entry {
-            letter,
-            job: Offset::new(job),
-            time,
-            attempts: 1,
-            checksum,
-            reference,
-            is_rescued: false,
+    impl Entry {
+        /// The letter has no copy if the checksum is 0.
+        pub(in crate::queues::redrive) fn sample(
+            letter: Place,
+            job: i64,
+            time: i64,
+            checksum: u64,
+        ) -> Self {
+            let partition = PartitionIndex::new(letter.partition);
+            let topic = TopicId::from_bytes([1; 16]);
+            let time = TimestampMs::new(time);
+            Self {
+                letter,
+                job: Offset::new(job),
+                time,
+                attempts: 1,
+                checksum: NonZeroU64::new(checksum),
+                reference: LetterRef::new(topic, partition, Offset::new(letter.offset), time, 1),
+                is_rescued: false,
+            }
         }
+    }
+
+    fn entry(letter: &str, job: i64, time: i64, checksum: u64) -> Entry {
+        Entry::sample(letter.parse().unwrap(), job, time, checksum)
     }
 
     /// `expected` has each letter that is sent, with the first offset that it covers.

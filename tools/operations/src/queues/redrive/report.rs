@@ -1,23 +1,20 @@
-//! The result of a *redrive*, which runs the jobs of dead letters again, as JSON and in sentences.
+//! The result of a redrive, as JSON and in sentences.
 //!
-//! A letter is *stranded* if its job cannot run again. If it has a *copy* of the job's key and
-//! value, the report suggests a command that publishes the copy as a new job.
+//! The refusals of its verdict become `problems` or the messages of `stranded`, and the warnings
+//! join the `summary`. If a stranded letter has a copy of its job, the report suggests a command
+//! that publishes the copy as a new job.
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use thalweg_verdicts::table::redrive::FORCE;
 
+use super::ledger::{ByJob, Ledger, Stranding, positions};
+use super::plan::Cause;
+use super::verdict;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::publish::REPUBLISHED_MAX;
-use crate::values::{self, count, shell_word};
-
-const FORGOTTEN: &str = "the queue has forgotten its earlier redrives, for example by a reset, so a job could run twice";
-
-const RESCUED: &str = "the job of a rescued letter has died in another cluster, and may have \
-    succeeded here, so it could run twice";
-
-const NEWER: &str =
-    "is newer than the letter, so it is another job, unless its timestamp was in the future";
+use crate::values::{count, shell_word};
 
 /// The result of a redrive. Each of its `jobs` is counted in `redriven`, `repeated`, `unfinished`,
 /// `stranded` or `remaining`.
@@ -67,72 +64,78 @@ pub struct StrandedLetters {
     pub commands: Vec<String>,
 }
 
-/// The reason why a redrive does not run a job.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Cause {
-    Gone,
-    Differs,
-    Newer,
-    TopicGone,
-    Forgotten,
-    Rescued,
-}
-
-/// The properties that the letters of one [`StrandedLetters`] share.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Stranding {
-    pub(super) topic: String,
-    pub(super) cause: Cause,
-    pub(super) has_copy: bool,
-}
-
 impl StrandedLetters {
-    pub(super) fn new(stranding: Stranding, letter_topic: &str, letters: Vec<String>) -> Self {
-        let Stranding { topic, cause, has_copy } = stranding;
-        let is_forgotten = matches!(cause, Cause::Forgotten | Cause::Rescued);
-        let (cause, why) = match cause {
-            Cause::Forgotten => ("forgotten", FORGOTTEN.to_owned()),
-            Cause::Rescued => ("forgotten", RESCUED.to_owned()),
-            Cause::Gone => ("gone", format!("the original is no longer in topic {topic}")),
-            Cause::Differs => {
-                ("differs", format!("the record in topic {topic} differs from the letter"))
-            }
-            Cause::Newer => ("differs", format!("the unfinished job in topic {topic} {NEWER}")),
-            Cause::TopicGone => {
-                ("topic_gone", format!("topic {topic} was deleted, or has left the queue"))
-            }
-        };
-        let positions = values::names(letters.iter().cloned());
-        let remedy = if is_forgotten {
-            format!("`thalweg queue redrive` with `--force` accepts that risk for {positions}")
-        } else if has_copy {
-            "After a reset or a deletion of the topic, the queue cannot tell whether an earlier redrive has run a job. \
-             Publishing the copy makes a new job, which other readers of the topic see, too:".into()
-        } else {
-            format!("There is no copy to publish in {positions}")
-        };
-        let message =
-            format!("{} cannot be redriven: {why}. {remedy}", count(letters.len(), "letter"));
-        let republished = letters.chunks(REPUBLISHED_MAX).filter(|_| has_copy && !is_forgotten);
+    fn new(ledger: &Ledger, stranding: &Stranding, letters: &ByJob) -> Self {
+        let Stranding { topic, cause, has_copy } = stranding.clone();
+        let needs_copies = has_copy && !cause.yields_to_force();
         let commands =
-            republished.map(|chunk| republish_command(letter_topic, chunk, &topic)).collect();
-        Self { topic, cause, has_copy, letters, message, commands }
+            if needs_copies { republish_commands(ledger, letters, &topic) } else { Vec::new() };
+        let cause = match cause {
+            Cause::Forgotten | Cause::Rescued => "forgotten",
+            Cause::Gone => "gone",
+            Cause::Differs | Cause::Newer => "differs",
+            Cause::TopicGone => "topic_gone",
+        };
+        // The leaders have refused these letters, so no option applies any more.
+        let refusals = verdict::of_stranded(ledger, stranding, letters).rule(&[]).refusals;
+        let letters = positions(letters).collect();
+        Self { topic, cause, has_copy, letters, message: refusals.join(". "), commands }
     }
 }
 
-fn republish_command(letter_topic: &str, letters: &[String], topic: &str) -> String {
-    format!(
-        "thalweg republish {} {} --to {} --as-jobs",
-        shell_word(letter_topic),
-        letters.join(" "),
-        shell_word(topic)
-    )
+fn republish_commands(ledger: &Ledger, letters: &ByJob, topic: &str) -> Vec<String> {
+    let command = |chunk: &[String]| {
+        format!(
+            "thalweg republish {} {} --to {} --as-jobs",
+            shell_word(&ledger.letter_topic),
+            chunk.join(" "),
+            shell_word(topic)
+        )
+    };
+    let letters: Vec<_> = positions(letters).collect();
+    letters.chunks(REPUBLISHED_MAX).map(command).collect()
 }
 
 impl RedriveReport {
-    /// Derives `fulfilled` and `summary` from the other fields.
-    pub(super) fn conclude(&mut self) {
-        self.fulfilled = self.stranded.is_empty() && self.problems.is_empty();
+    /// Fails if there is nothing to report but an error.
+    pub(super) fn of(ledger: &Ledger) -> Result<Self, Failure> {
+        let remaining = ledger.pending_count() + ledger.still_dead.len() as u64;
+        if let Some((kind, _)) = ledger.failed.values().next()
+            && remaining == ledger.jobs
+        {
+            let refusals = verdict::of_failures(ledger).rule(&[]).refusals;
+            return Err(Failure::new(*kind, refusals.concat()));
+        }
+        let ruling = verdict::of_run(ledger).rule(ledger.is_forced.then_some(FORCE).as_slice());
+        let stranded = ledger.stranded.iter();
+        let mut report = Self {
+            group: ledger.sources.group.clone(),
+            dead_letter_topic: ledger.letter_topic.clone(),
+            executed: ledger.is_executed,
+            fulfilled: ledger.stranded.is_empty() && ruling.refusals.is_empty(),
+            letters: ledger.letters,
+            jobs: ledger.jobs,
+            redriven: ledger.redriven.len() as u64,
+            repeated: ledger.repeated.len() as u64,
+            unfinished: ledger.unfinished.len() as u64,
+            remaining,
+            stranded: stranded
+                .map(|(stranding, letters)| StrandedLetters::new(ledger, stranding, letters))
+                .collect(),
+            summary: Vec::new(),
+            problems: ruling.refusals,
+        };
+        report.summary = report.counts();
+        report.summary.extend(ruling.warnings);
+        for (topic, letters) in &ledger.possibly_lost {
+            report.summary.extend(verdict::of_possibly_lost(ledger, letters).rule(&[]).warnings);
+            report.summary.extend(republish_commands(ledger, letters, topic));
+        }
+        Ok(report)
+    }
+
+    /// The first sentences of the summary.
+    fn counts(&self) -> Vec<String> {
         let letters = count(self.letters, "letter");
         let chosen =
             format!("{letters} of queue {} in topic {}", self.group, self.dead_letter_topic);
@@ -141,41 +144,12 @@ impl RedriveReport {
         } else {
             format!("would redrive up to {} from {chosen}", count(self.remaining, "job"))
         };
-        self.summary.insert(0, headline);
-        let others = [
-            (self.letters - self.jobs, "whose job has another letter"),
-            (self.repeated, "with which an earlier redrive has dealt"),
-            (self.unfinished, "whose job is unfinished, and runs anyway"),
-        ];
-        for (number, which) in others.into_iter().filter(|(number, _)| *number > 0) {
-            self.summary.push(format!("left out {} {which}", count(number, "letter")));
+        let mut sentences = vec![headline];
+        if self.letters > self.jobs {
+            let older = count(self.letters - self.jobs, "letter");
+            sentences.push(format!("left out {older} whose job has another letter"));
         }
-        if self.unfinished > 0 {
-            let doubt = "in a topic that was created again, an unfinished job is not the job of an \
-                         older letter; then repeat the redrive once that job is finished";
-            self.summary.push(doubt.to_owned());
-        }
-        if !self.executed && self.remaining > 0 {
-            let doubt = "only the redrive itself finds the letters that were redriven before, and the originals that are gone";
-            self.summary.push(doubt.to_owned());
-        }
-    }
-
-    /// The queue only counts its lost jobs, and remembers a stranded letter like a redriven letter.
-    /// So some jobs of these `letters` may have run.
-    pub(super) fn note_losses(&mut self, lost_jobs: u64, topic: &str, letters: &[String]) {
-        let cause = if lost_jobs > 0 {
-            format!("the queue has {}, and", count(lost_jobs, "lost job"))
-        } else {
-            "the originals are gone, and the queue".to_owned()
-        };
-        self.summary.push(format!(
-            "{cause} cannot tell whether the jobs of these letters have run since their redrive; \
-             publish only the copies of those that have neither run nor been published:"
-        ));
-        for chunk in letters.chunks(REPUBLISHED_MAX) {
-            self.summary.push(republish_command(&self.dead_letter_topic, chunk, topic));
-        }
+        sentences
     }
 
     /// Fails unless the redrive is fulfilled.

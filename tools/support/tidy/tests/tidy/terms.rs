@@ -21,7 +21,6 @@ const EXCEPTIONS: &[&str] = &[
     "tools/migration/src/audit/",
     "tools/migration/src/verify/",
     "tools/migration/src/way_back",
-    "tools/operations/src/queues/redrive/",
     "tools/operations/src/remote/attach.rs",
     "tools/src/migrate/back.rs",
 ];
