@@ -71,10 +71,14 @@ pub(crate) enum QueueCommand {
     Letters(LettersArgs),
     /// Run the jobs of dead letters again, without publishing them
     ///
-    /// It takes up to 1,000 letters or ranges, and uses about 100 bytes of memory for each letter.
-    /// The exit code is 1 if a job is left for a repetition, its original is gone or differs, its
-    /// letter is forgotten, or letters cannot be read. It also needs the right describe-configs on
-    /// the group, to find the dead-letter topic.
+    /// A dead letter reports a job that was rejected, skipped or out of attempts. A redrive gives
+    /// that job to the workers again. Repair the cause first: `thalweg queue letters` shows it.
+    ///
+    /// The exit code is 1 if a job could not be restarted. The output says why, and whether
+    /// repeating the command helps.
+    ///
+    /// The command also needs the right describe-configs on the group, to find the dead-letter
+    /// topic. It uses about 100 bytes of memory for each letter.
     Redrive(RedriveArgs),
     // Newcomers try `queue reset`, for which clap's error has no advice.
     #[command(external_subcommand)]

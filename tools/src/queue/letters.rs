@@ -1,5 +1,4 @@
 //! `thalweg queue letters` lists the dead letters of a queue, and `redrive` runs their jobs again.
-//! A letter is *stranded* if its job cannot be redriven, not even by a repetition.
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
@@ -36,27 +35,29 @@ pub(crate) struct LettersArgs {
 /// Options of `thalweg queue redrive`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Each job runs again from its original record, as the next job of its key, with further attempts. Nothing is \
-    published, so other readers of the topic see no record twice. A redrive can be interrupted and repeated: the queue remembers \
-    the letters that it has dealt with.\n\n\
+    after_help = "Each job gets further attempts, and runs from its original record. Other readers of the topic therefore see \
+    no record twice. In an ordered queue, the job becomes the next job of its key.\n\n\
+    You can interrupt and repeat the command, because the queue remembers which letters were redriven.\n\n\
     Examples:\n  \
     thalweg queue redrive mailers --all --dry-run\n  \
+    thalweg queue redrive mailers --all\n  \
     thalweg queue redrive mailers 0/17 1/40-59"
 )]
 pub(crate) struct RedriveArgs {
-    /// All letters that the queue has now
+    /// Redrive all letters that the queue has now
     #[arg(long, conflicts_with = "letters")]
     all: bool,
-    /// Also the letters of which the queue no longer knows whether they were redriven
+    /// Also redrive a job that may have run since it died, as after `thalweg group reset`; the job
+    /// may then run twice
     #[arg(long)]
     force: bool,
-    /// Only count the letters and their jobs
+    /// Count the letters and their jobs, and change nothing
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
     target: Target,
-    /// The letters as `thalweg queue letters` prints them, such as 0/17, or ranges, such as 0/17-42
-    /// and 0/17-
+    /// Up to 1,000 letters or ranges: 0/17 is the letter at offset 17 in partition 0 of the
+    /// dead-letter topic, 0/17-42 is a range, and 0/17- includes all later letters
     #[arg(value_name = "LETTER", required_unless_present = "all", help_heading = None)]
     letters: Vec<String>,
 }
