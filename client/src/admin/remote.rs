@@ -154,10 +154,12 @@ pub struct RemoteVerification {
 /// drill cannot harm the cluster that writes to it.
 #[derive(Clone, Copy, Debug, Default)]
 #[must_use = "`Admin::attach_remote` attaches the store"]
+#[expect(clippy::struct_excessive_bools, reason = "independent switches of a request")]
 pub struct AttachRemote {
     take_over: bool,
     ignore_catalog: bool,
     discard_local: bool,
+    accept_unread: bool,
 }
 
 impl AttachRemote {
@@ -184,6 +186,13 @@ impl AttachRemote {
     /// cluster refuses that.
     pub const fn discard_local(mut self, discard_local: bool) -> Self {
         self.discard_local = discard_local;
+        self
+    }
+
+    /// Whether the disks may lose records whose objects the broker has not read within one request.
+    /// A damaged object may then lose its last good copy. By default the call reads them all.
+    pub const fn accept_unread(mut self, accept_unread: bool) -> Self {
+        self.accept_unread = accept_unread;
         self
     }
 }
@@ -404,7 +413,7 @@ impl Admin {
 
     async fn attach(
         &self,
-        AttachRemote { take_over, ignore_catalog, discard_local }: AttachRemote,
+        AttachRemote { take_over, ignore_catalog, discard_local, accept_unread }: AttachRemote,
         catalog: Option<&str>,
         validate_only: bool,
     ) -> Result<RemoteAttachment, AdminError> {
@@ -415,6 +424,7 @@ impl Admin {
             discard_local,
             validate_only,
             catalog,
+            accept_unread,
         };
         let mut repeats = 0;
         loop {

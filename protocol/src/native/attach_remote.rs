@@ -22,6 +22,9 @@ message! {
         pub validate_only: bool,
         /// The name of the catalog to continue from; none: the newest.
         pub catalog: Option<String> where version >= 1,
+        /// Whether the disks may lose records whose objects were not read in time. Brokers without
+        /// this version accept that with `discard_local`.
+        pub accept_unread: bool where version >= 2,
     }
 
     /// The effect of the request. Partitions get their leaders after the response.

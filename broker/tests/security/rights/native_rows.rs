@@ -103,6 +103,7 @@ fn remote() -> Vec<Row> {
             take_over: false,
             ignore_catalog: false,
             discard_local: false,
+            accept_unread: false,
             validate_only: true,
         })
         .refusal(Refusal::Always),
