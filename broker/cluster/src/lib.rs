@@ -72,7 +72,8 @@ pub use controller::{
     RegisteredDirectory, Registration, RemovalReason, ReplacedRange, ReplicaReport, RestoreOrder,
     RestoredCluster, RestoredTopic, Rules, SettingChange, StartRaise, TopicChange, TopicSelector,
     TopicSettings, USERS_MAX, UpgradeTimer, VoterSelection, check_finish, check_upgrade,
-    first_producer_id, is_healthy, may_join_isr, plan_new_cluster, plan_restoration,
+    estimate_replaced, first_producer_id, is_healthy, may_join_isr, plan_new_cluster,
+    plan_restoration, rule_on_attach,
 };
 pub use forming::{
     BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,

@@ -25,6 +25,11 @@ pub enum Subject {
 }
 
 impl Subject {
+    /// All records of a partition from `start` on, however many there are.
+    pub const fn records_from(topic: String, partition: u32, start: i64) -> Self {
+        Self::Records { topic, partition, offsets: start..i64::MAX }
+    }
+
     /// Whether the subject contains this record. A finding about a group or a setting names no
     /// record.
     pub fn names_record(&self, record_topic: &str, record_partition: u32, offset: i64) -> bool {
@@ -48,6 +53,9 @@ impl fmt::Display for Subject {
             Self::Everything => formatter.write_str("everything"),
             Self::Topic(name) | Self::Group(name) | Self::Other(name) => formatter.write_str(name),
             Self::Partition { topic, partition } => write!(formatter, "{topic}:{partition}"),
+            Self::Records { topic, partition, offsets } if offsets.end == i64::MAX => {
+                write!(formatter, "{topic}:{partition} from offset {}", offsets.start)
+            }
             Self::Records { topic, partition, offsets } => {
                 let last = offsets.end.saturating_sub(1);
                 write!(formatter, "{topic}:{partition} from offset {} to {last}", offsets.start)

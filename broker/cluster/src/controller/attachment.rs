@@ -1,8 +1,6 @@
 //! Attaches the store to a cluster that has lost metadata, was restored, or is new.
 //!
-//! The *store* has the objects of tiered topics. A partition's *head* names its last object and the
-//! offsets that the store has. A *catalog* is a copy of all topics and heads in the store, and the
-//! cluster that knows the newest catalog owns the store. To *attach* is to continue from a catalog:
+//! `docs/reference/glossary.md` explains catalogs and take-overs. An attach has these steps:
 //!
 //! 1. If the newest catalog is unknown, its heads replace all heads, and its tiered topics get its
 //!    settings or are created. They keep the retention that was in force, whatever this cluster's
@@ -16,6 +14,7 @@
 //! 4. The disks keep their records until the leaders have read them in the store. So no earlier
 //!    report of damage is lost with the heads that step 1 replaces.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -26,6 +25,8 @@ use thalweg_protocol::{
 };
 use thalweg_storage::Head;
 use thalweg_storage::object::{PendingMarker, Seam};
+use thalweg_verdicts::table::attach as codes;
+use thalweg_verdicts::{Finding, Ruling, Subject, Verdict};
 
 use super::partition_draft::PartitionDraft;
 use super::placement::{Placement, index};
@@ -39,9 +40,6 @@ use crate::metadata::record::{
     HeadsChanged, PartitionsAdded, Record, StoreClaimChanged, TopicCreated, TopicsGone,
 };
 use crate::metadata::tiering::{CatalogName, ERA_LENGTH, KnownCatalog, Ownership, StoreClaim};
-
-/// The most partitions that a refusal names.
-const NAMED_MAX: usize = 10;
 
 /// The leader epochs that a cluster skips if it only reads the store. Another cluster may take over
 /// from the same catalog, and leaders tell the two histories apart only by their epochs.
@@ -96,12 +94,40 @@ fields! {
     }
 }
 
-impl Attachment {
-    /// The losses that need `discard_local`, each with its remedy.
-    pub fn losses(&self, order: &AttachOrder) -> Vec<String> {
-        let skipped = skipped_in_words(&self.skipped).filter(|_| order.take_over);
-        replaced_in_words(&self.replaced).into_iter().chain(skipped).collect()
+impl AttachOrder {
+    /// The options of the order that accept findings.
+    pub fn given_options(&self) -> Vec<&'static str> {
+        Vec::from_iter(self.discard_local.then_some(codes::DISCARD_LOCAL))
     }
+}
+
+impl Attachment {
+    /// Names the replaced records, and the topics that a take-over leaves behind.
+    pub fn verdict(&self, take_over: bool) -> Verdict {
+        let replaced =
+            self.replaced.iter().map(|range| Finding::new(codes::REPLACED, range.subject()));
+        let skipped = self.skipped.iter().filter(|_| take_over);
+        let skipped = skipped
+            .map(|topic| Finding::new(codes::DELETED_TOPIC, Subject::Topic(topic.to_string())));
+        replaced.chain(skipped).collect()
+    }
+}
+
+impl ReplacedRange {
+    /// The subject has no end, because a log that starts over loses its later records, too.
+    pub fn subject(&self) -> Subject {
+        let partition = self.partition.get().cast_unsigned();
+        Subject::records_from(self.topic.to_string(), partition, self.start.get())
+    }
+}
+
+/// Returns the warnings of an attach, or one refusal with all findings that are not accepted.
+pub fn rule_on_attach(verdict: &Verdict, given_options: &[&str]) -> Result<Vec<String>, Refusal> {
+    let Ruling { refusals, warnings } = verdict.rule(given_options);
+    if refusals.is_empty() {
+        return Ok(warnings);
+    }
+    Err(Refusal::Attach { reason: refusals.join(". Also, ") })
 }
 
 pub(crate) fn attach(
@@ -110,6 +136,7 @@ pub(crate) fn attach(
     rules: &Rules,
 ) -> Result<(Vec<Record>, Attachment), Refusal> {
     let claim = image.tiering().claim();
+    let given_options = order.given_options();
     let newest = order.newest.as_ref().map(|(name, _)| *name);
     let catalog = read_catalog(order)?;
     let mut attachment =
@@ -121,17 +148,13 @@ pub(crate) fn attach(
     if planted(Defect::AttachKeepsHeads) {
         attachment.is_adopted = false;
     }
-    check_options(image, order, ownership)?;
+    check_choice(order, ownership)?;
+    rule_on_attach(&catalog_verdict(image, order), &given_options)?;
     let mut plan = Plan::on(image);
-    if let Some((catalog, newest)) = catalog.as_ref().zip(newest).filter(|_| attachment.is_adopted)
-    {
-        check_is_newer(claim, newest)?;
+    if let Some(catalog) = catalog.as_ref().filter(|_| attachment.is_adopted) {
         attachment.replaced = replaced_ranges(image, catalog.image());
         adopt(&mut plan, catalog, rules, &mut attachment)?;
-        let losses = attachment.losses(order);
-        if !order.discard_local && !losses.is_empty() {
-            return Err(Refusal::Attach { reason: losses.join(". Also, ") });
-        }
+        rule_on_attach(&attachment.verdict(order.take_over), &given_options)?;
     }
     if attachment.is_changed {
         // With an older catalog chosen, the epochs must still exceed those of the newest catalog.
@@ -189,33 +212,31 @@ fn first_number(image: &Image, newest: Option<CatalogName>) -> u64 {
     (last.era() + 1).saturating_mul(ERA_LENGTH).saturating_add(1)
 }
 
-fn check_options(image: &Image, order: &AttachOrder, ownership: Ownership) -> Result<(), Refusal> {
-    let has_objects = image.tiering().heads().any(|(_, head)| head.last.is_some());
-    let gives_up_all =
-        order.ignore_catalog && order.take_over && ownership == Ownership::Foreign && !has_objects;
-    let reason = if order.chosen.is_some() && ownership == Ownership::Owner {
-        "this cluster has written the newest catalog; attach a new cluster to return to an older catalog"
-    } else if gives_up_all && !order.discard_local {
-        "this cluster has no lists of objects of its own, so --ignore-catalog would give up all records in the store. Choose \
-         an intact catalog from `thalweg remote catalogs` with --catalog, give this cluster another prefix, or accept that \
-         with --discard-local"
-    } else {
+fn check_choice(order: &AttachOrder, ownership: Ownership) -> Result<(), Refusal> {
+    if order.chosen.is_none() || ownership != Ownership::Owner {
         return Ok(());
-    };
+    }
+    let reason = "this cluster has written the newest catalog; attach a new cluster to return to an older catalog";
     Err(Refusal::Attach { reason: reason.to_owned() })
 }
 
-/// Describes the topics that the store still has, but this cluster has deleted. They count as a
-/// loss, because the operator may only have tidied up after a trial of the recovery.
-fn skipped_in_words(skipped: &[TopicName]) -> Option<String> {
-    let (first, others) = skipped.split_first()?;
-    let more =
-        if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-    let reason = format!(
-        "this cluster has deleted topic {first}{more}, which the store still has, and cannot bring a deleted topic back. Take \
-         the store over with a new cluster, or go on without it with --discard-local; the store then keeps its objects"
-    );
-    Some(reason)
+/// Judges whether the order may ignore, or adopt, a catalog that this cluster does not know.
+pub(super) fn catalog_verdict(image: &Image, order: &AttachOrder) -> Verdict {
+    let mut verdict = Verdict::default();
+    let tiering = image.tiering();
+    let newest = order.newest.as_ref().map(|(name, _)| *name);
+    let is_foreign = tiering.ownership(newest) == Ownership::Foreign;
+    let Some(newest) = newest.filter(|_| is_foreign) else { return verdict };
+    if order.ignore_catalog {
+        let has_objects = tiering.heads().any(|(_, head)| head.last.is_some());
+        if order.take_over && !has_objects {
+            verdict.add(Finding::new(codes::IGNORED_STORE, Subject::Everything));
+        }
+    } else if let Some(own) = tiering.claim().written.filter(|own| own.name > newest) {
+        let outdated = Finding::new(codes::OUTDATED_CATALOG, Subject::Everything);
+        verdict.add(outdated.with("newest", newest).with("own", own.name));
+    }
+    verdict
 }
 
 /// Keeps the tiered partitions from getting leaders until the store is attached, because the store
@@ -253,41 +274,6 @@ fn read_catalog(order: &AttachOrder) -> Result<Option<Catalog>, Refusal> {
             .to_owned(),
     };
     Err(Refusal::Attach { reason })
-}
-
-/// Refuses a catalog that is older than this cluster's own: the disks may no longer have the
-/// records that only the later catalog lists.
-fn check_is_newer(claim: &StoreClaim, newest: CatalogName) -> Result<(), Refusal> {
-    let Some(own) = claim.written.filter(|own| own.name > newest) else { return Ok(()) };
-    let reason = format!(
-        "its newest catalog, {newest}, is older than this cluster's catalog {}; check tiering.url and try again. If the store \
-         has lost that catalog, use --ignore-catalog",
-        own.name
-    );
-    Err(Refusal::Attach { reason })
-}
-
-fn replaced_in_words(replaced: &[ReplacedRange]) -> Option<String> {
-    if replaced.is_empty() {
-        return None;
-    }
-    let name = |range: &ReplacedRange| {
-        format!("{}:{} from offset {}", range.topic, range.partition, range.start)
-    };
-    let mut named: Vec<_> = replaced.iter().take(NAMED_MAX).map(name).collect();
-    if replaced.len() > NAMED_MAX {
-        named.push(format!(
-            "and {} more, which --discard-local --dry-run lists",
-            replaced.len() - NAMED_MAX
-        ));
-    }
-    let reason = format!(
-        "its catalog may replace records that this cluster has acknowledged, in {}. Save them with `thalweg consume --format \
-         json`, and accept their loss with --discard-local. If another cluster has taken this cluster's store over by \
-         mistake, use --ignore-catalog instead",
-        named.join(", ")
-    );
-    Some(reason)
 }
 
 /// Carries out step 2 for one partition.
@@ -400,36 +386,40 @@ fn adopt_topic(
     plan.add(replicas::reconfigure(&topic, configs, rules))
 }
 
-/// The offsets at which adopting the catalog may cost this cluster records.
+fn replaced_ranges(image: &Image, catalog: &Image) -> Vec<ReplacedRange> {
+    let ranges = image.partitions().filter_map(|(topic, partition)| {
+        let at = TopicPartition::new(topic.id, partition.index);
+        let takes_writes = !image.tiering().is_awaiting(topic.id)
+            || partition.leader != BrokerId::NONE
+            || !partition.isr.is_empty();
+        let Range { start, end } =
+            estimate_replaced(image.tiering().head(at), catalog.tiering().head(at), takes_writes)?;
+        Some(ReplacedRange { topic: topic.name.clone(), partition: at.partition, start, end })
+    });
+    ranges.collect()
+}
+
+/// The offsets at which adopting the `stored` head may cost a partition records.
 ///
 /// A partition that takes writes may have other records than the catalog's objects, and then loses
 /// its later records, too. And the disks may no longer have the records that only this cluster's
 /// own catalog lists.
-fn replaced_ranges(image: &Image, catalog: &Image) -> Vec<ReplacedRange> {
-    let ranges = image.partitions().filter_map(|(topic, partition)| {
-        let at = TopicPartition::new(topic.id, partition.index);
-        let own = image.tiering().head(at);
-        let stored = catalog.tiering().head(at);
-        let own_end = own.map_or(Offset::ZERO, |head| head.remote_end);
-        let stored_end = stored.map_or(Offset::ZERO, |head| head.remote_end);
-        let takes_writes = !image.tiering().is_awaiting(topic.id)
-            || partition.leader != BrokerId::NONE
-            || !partition.isr.is_empty();
-        let forked = own
-            .zip(stored)
-            .filter(|(own, stored)| stored.last.is_some() && stored.last != own.last);
-        let (start, end) = if let Some((own, stored)) = forked.filter(|_| takes_writes) {
-            // Both clusters may have uploaded, and the heads do not tell where their histories
-            // part.
-            (own.log_start.min(stored.log_start), own_end.max(stored_end))
-        } else if takes_writes && own_end < stored_end {
-            (own_end, stored_end)
-        } else {
-            own.map(|head| (stored_end.max(head.log_start), head.saved_end))?
-        };
-        let topic = topic.name.clone();
-        let partition = at.partition;
-        (start < end).then_some(ReplacedRange { topic, partition, start, end })
-    });
-    ranges.collect()
+pub fn estimate_replaced(
+    own: Option<Head>,
+    stored: Option<Head>,
+    takes_writes: bool,
+) -> Option<Range<Offset>> {
+    let own_end = own.map_or(Offset::ZERO, |head| head.remote_end);
+    let stored_end = stored.map_or(Offset::ZERO, |head| head.remote_end);
+    let forked =
+        own.zip(stored).filter(|(own, stored)| stored.last.is_some() && stored.last != own.last);
+    let offsets = if let Some((own, stored)) = forked.filter(|_| takes_writes) {
+        // Both clusters may have uploaded, and the heads do not tell where their histories part.
+        own.log_start.min(stored.log_start)..own_end.max(stored_end)
+    } else if takes_writes && own_end < stored_end {
+        own_end..stored_end
+    } else {
+        own.map(|head| stored_end.max(head.log_start)..head.saved_end)?
+    };
+    (!offsets.is_empty()).then_some(offsets)
 }

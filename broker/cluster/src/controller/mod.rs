@@ -45,7 +45,7 @@ mod versions;
 mod voters;
 
 pub use access::{ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, EDITS_MAX, QUOTAS_MAX, USERS_MAX};
-pub use attachment::{AttachOrder, Attachment, ReplacedRange};
+pub use attachment::{AttachOrder, Attachment, ReplacedRange, estimate_replaced, rule_on_attach};
 pub use brokers::{CreatedReplica, ReplicaReport};
 pub use election::is_healthy;
 pub use heads::{Extension, StartRaise};

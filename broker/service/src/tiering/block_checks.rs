@@ -31,6 +31,10 @@ impl BlockCheck {
         Self { at, seams, start: offsets.start, unread: offsets, damaged: Vec::new() }
     }
 
+    pub(crate) fn unread(&self) -> Range<Offset> {
+        self.unread.clone()
+    }
+
     pub(crate) fn unread_offsets(&self) -> i64 {
         (self.unread.end.get() - self.unread.start.get()).max(0)
     }

@@ -1,13 +1,7 @@
-//! Finds the records that readers will not get after an attachment of the store.
+//! Finds the records that readers will not get after an attach.
 //!
-//! An *attachment* continues the tiered topics from a *catalog*, the copy of their metadata in the
-//! store, after a loss of metadata or in a new cluster. The cluster's own records, the catalog and
-//! the objects in the store may disagree. This file only reports the affected offsets, each with
-//! its cause, and changes nothing.
-//!
-//! A partition's *head* has its log start and the *remote end* of its uploads; its *chain* is the
-//! objects between the two. A *loss mark* is a small object whose name has the offsets that another
-//! object has lost.
+//! The cluster's own records, the catalog and the objects in the store may disagree. This file only
+//! reports the affected offsets, each with its cause, and changes nothing.
 
 use std::ops::Range;
 
@@ -16,10 +10,11 @@ use thalweg_storage::{Head, LogReader, RetentionLimits};
 use thalweg_tiering::{Cause, Chain, Objects, RemoteError, is_loss_mark, object_names};
 
 use super::log_starts::start_by_objects;
+use super::own_log::OwnLog;
 use crate::base::run_blocking;
 use crate::cluster::{Catalog, Image};
 use crate::config::TopicConfig;
-use crate::partition::{Table, TierSettings};
+use crate::partition::TierSettings;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hiding {
@@ -57,6 +52,18 @@ pub(crate) struct HiddenRange {
     pub(crate) cause: Hiding,
 }
 
+impl HiddenRange {
+    /// `None` if there are no `offsets`.
+    pub(crate) fn new(
+        topic: &TopicName,
+        partition: TopicPartition,
+        offsets: Range<Offset>,
+        cause: Hiding,
+    ) -> Option<Self> {
+        (!offsets.is_empty()).then(|| Self { topic: topic.clone(), partition, offsets, cause })
+    }
+}
+
 /// A tiered partition as it will be after the attachment.
 #[derive(Clone, Debug)]
 pub(crate) struct Continued {
@@ -85,29 +92,21 @@ impl Continued {
         all
     }
 
-    pub(super) fn hides(&self, offsets: Range<Offset>, cause: Hiding) -> Option<HiddenRange> {
-        let topic = self.topic.clone();
-        (!offsets.is_empty()).then_some(HiddenRange { topic, partition: self.at, offsets, cause })
+    fn hides(&self, offsets: Range<Offset>, cause: Hiding) -> Option<HiddenRange> {
+        HiddenRange::new(&self.topic, self.at, offsets, cause)
     }
 
     /// The records of the cluster below the catalog's log start. They count as expired only if that
     /// can be shown.
-    pub(crate) async fn own_records(
+    pub(super) async fn own_records(
         &self,
-        image: &Image,
-        table: &Table,
+        own: &OwnLog,
+        reader: Option<LogReader>,
         objects: &Objects,
         now: TimestampMs,
     ) -> Option<HiddenRange> {
-        image.partition(self.at)?;
-        let reader = table.get(self.at).ok().map(|partition| partition.reader().clone());
-        let own = image.tiering().head(self.at);
-        let start =
-            own.map(|head| head.log_start).or(reader.as_ref().map(LogReader::local_start))?;
-        let stored_end = own.map_or(start, |head| head.remote_end);
-        let held_end = reader.as_ref().map(|reader| reader.log_end().max(stored_end));
-        let end = held_end.map_or(self.head.log_start, |end| end.min(self.head.log_start));
-        let hidden = self.hides(start..end, Hiding::Deleted)?;
+        let Range { start, end } = own.below_log_start(&self.head)?;
+        let stored_end = own.head.map_or(start, |head| head.remote_end);
         let local = reader
             .as_ref()
             .map(|reader| start.max(reader.local_start())..end.min(reader.log_end()));
@@ -116,7 +115,7 @@ impl Continued {
         if let Some((reader, local)) = reader.zip(local.clone()).filter(|it| !it.1.is_empty()) {
             let found = run_blocking(move || reader.max_timestamp(local)).await;
             newest = found.ok().flatten().map(|found| found.timestamp);
-        } else if let Some(chain) = own.and_then(|head| Chain::of(self.at, &head)) {
+        } else if let Some(chain) = own.head.and_then(|head| Chain::of(self.at, &head)) {
             match objects.find(&chain, end.min(stored_end).plus(-1)).await {
                 Ok(trailer) => newest = Some(trailer.object.newest()),
                 // Without a replica here, the disks of other brokers may have the records.
@@ -131,20 +130,7 @@ impl Continued {
         let is_old =
             self.retention.ms.zip(newest).is_some_and(|(ms, newest)| now.since(newest) > ms);
         let is_expired = is_old || self.fills_its_limit(objects).await;
-        Some(if is_expired { HiddenRange { cause: Hiding::Expired, ..hidden } } else { hidden })
-    }
-
-    /// The offset below which the next leader's disk is not expected to have records.
-    pub(super) fn disk_start(&self, image: &Image, table: &Table) -> Offset {
-        let own = image.tiering().head(self.at).unwrap_or(Head::at(Offset::ZERO));
-        let local_start = table.get(self.at).map_or(own.saved_end, |it| it.reader().local_start());
-        local_start.max(own.log_start)
-    }
-
-    /// The offsets between the catalog's end and the records on the disk. They become a lost range:
-    /// they may have had real records, so the leader neither skips them nor uses them again.
-    pub(crate) fn gap(&self, image: &Image, table: &Table) -> Option<HiddenRange> {
-        self.hides(self.head.remote_end..self.disk_start(image, table), Hiding::Missing)
+        self.hides(start..end, if is_expired { Hiding::Expired } else { Hiding::Deleted })
     }
 
     /// Whether the store may have an object that ends within these offsets.

@@ -25,12 +25,15 @@
 
 mod block_checks;
 mod catalogs;
+mod comparison;
 mod driver;
 mod hidden;
 mod led;
 mod log_starts;
 mod losses;
 mod mending;
+mod own_log;
+mod partition_facts;
 pub(crate) mod remote_reads;
 mod replaced;
 mod report;
@@ -44,12 +47,17 @@ mod uploads;
 pub(crate) use block_checks::BlockCheck;
 pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
 pub(crate) use catalogs::{names_in, read_catalog};
+#[cfg(test)]
+pub(crate) use comparison::{Comparison, DifferenceSearch};
 pub use driver::{SchemaSource, TieringOptions, tasks};
 pub(crate) use hidden::{Continued, HiddenRange, Hiding, abandoned_ranges};
 pub use led::{Led, led_partitions};
 pub use log_starts::{LogStarts, RetentionFacts, RetentionRound};
 pub(crate) use losses::Losses;
 pub use mending::{Mended, Mending};
+#[cfg(test)]
+pub(crate) use own_log::{LocalReplica, OwnLog, Standing};
+pub(crate) use partition_facts::PartitionFacts;
 pub(crate) use replaced::{KeptRecords, OwnCopy};
 pub(crate) use report::StoreState;
 pub use report::TieringReport;

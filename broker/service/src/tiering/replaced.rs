@@ -1,316 +1,193 @@
-//! Predicts which records on the disks an attachment of the store would cost. Changes nothing.
+//! Collects the facts about the records that an attach would cost. Changes nothing.
 //!
-//! An *attachment* continues the tiered topics from a *catalog*, the copy of their metadata in the
-//! store, after a loss of metadata or in a new cluster. Each leader then aligns its log with the
-//! store. Its records are *replaced* where the store has other records at the same offsets, and
-//! *dropped* where the store should have them but does not. A partition's *head* has its log start
-//! and the *remote end* of its uploads; its *chain* is the objects between the two. A *seam* marks
-//! where an earlier attachment has continued the chain.
-//!
-//! Heads alone do not show these losses, so this broker's replica is compared with the objects. The
-//! replicas of other brokers cannot be read here. Unless this replica is in sync, they count as
-//! having all records that they may have, and as deleting them.
+//! [Heads](thalweg_storage::Head) alone do not show these losses, so this broker's replica is
+//! compared with the objects in the store.
 
 use std::ops::Range;
 use std::sync::Arc;
 
-use thalweg_protocol::batch::BatchHeader;
-use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TopicName, TopicPartition};
-use thalweg_storage::object::Seams;
+use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TimestampMs, TopicName, TopicPartition};
 use thalweg_storage::{Head, LogReader};
 use thalweg_tiering::{Cause, Chain, Objects, RemoteError, StoreError, is_loss_mark, object_sizes};
+use thalweg_verdicts::{Fingerprint, History};
 use tokio::time::Instant;
 
 use super::block_checks::BlockCheck;
-use super::hidden::{Continued, HiddenRange, Hiding};
+use super::comparison::{Comparison, DifferenceSearch};
+use super::hidden::Continued;
+use super::own_log::{LocalReplica, OwnLog, Standing};
+use super::partition_facts::PartitionFacts;
 use crate::base::run_blocking;
 use crate::cluster::Image;
 use crate::partition::{Partition, Table};
 
-/// This cluster's copy of a partition that has objects after the attachment.
+/// This cluster's copy of a partition that has a head after the attach.
 pub(crate) struct OwnCopy<'a> {
-    continued: &'a Continued,
-    chain: Chain,
-    objects: Objects,
-    /// The head before the attachment.
-    head: Option<Head>,
+    pub(crate) continued: &'a Continued,
+    own: OwnLog,
     replica: Option<Arc<Partition>>,
-    /// This cluster's records below it were deleted or have expired, so they cannot be compared.
-    deleted_end: Offset,
-    /// Whether the partition is open to clients. Consumers may then have passed any offset that it
-    /// has used, with or without a record.
-    is_served: bool,
-    /// Whether `replica` is the only replica.
-    is_sole: bool,
-    /// Whether the next leader has the same committed records as `replica`.
-    is_in_sync: bool,
+    /// A view without a cache, which could hide that an object is lost.
+    objects: Objects,
     /// The check of the blocks whose records the next leader may delete on its disk.
     pub(crate) blocks: BlockCheck,
 }
 
 impl<'a> OwnCopy<'a> {
+    /// `None` if this cluster lacks the partition.
     pub(crate) fn of(
         continued: &'a Continued,
         image: &Image,
         table: &Table,
         objects: &Objects,
     ) -> Option<Self> {
-        let replica = table.get(continued.at).ok();
-        let entry = image.partition(continued.at)?;
-        let is_sole = entry.replicas.len() == 1 && replica.is_some();
-        let is_in_sync = is_sole || entry.isr.contains(&table.me());
-        let head = image.tiering().head(continued.at);
-        let objects = objects.uncached_view();
-        let chain = continued.chain()?;
-        let check = |offsets| BlockCheck::new(continued.at, chain.seams, offsets);
-        let blocks = check(chain.log_start..chain.log_start);
-        let is_served = !image.tiering().is_awaiting(continued.at.topic);
-        let disk_start = continued.disk_start(image, table);
-        // After an attachment that has left a gap, the head no longer shows the deletion.
-        let has_gap = is_served && head.is_some_and(|head| head.remote_end < disk_start);
-        // Local retention and `--without-remote` leave out only records that the store has.
-        let deleted_end = if image.topic(continued.at.topic)?.is_tiered() && !has_gap {
-            head.map_or(Offset::ZERO, |head| head.log_start)
+        let at = continued.at;
+        let entry = image.partition(at)?;
+        let standing = if entry.replicas.len() == 1 {
+            Standing::Sole
+        } else if entry.isr.contains(&table.me()) {
+            Standing::InSync
         } else {
-            disk_start
+            Standing::Outside
         };
-        let mut copy = Self {
-            continued,
-            chain,
-            objects,
-            head,
-            replica,
-            deleted_end,
-            is_served,
-            is_sole,
-            is_in_sync,
-            blocks,
+        let replica = table.get(at).ok();
+        let own = OwnLog {
+            head: image.tiering().head(at),
+            is_tiered: image.topic(at.topic)?.is_tiered(),
+            is_served: !image.tiering().is_awaiting(at.topic),
+            replica: replica.as_ref().map(|replica| LocalReplica {
+                offsets: replica.reader().local_start()..replica.reader().log_end(),
+                standing,
+                keeps_records: replica.keeps_records_under(&continued.head),
+            }),
         };
-        if !copy.keeps_records() {
-            copy.blocks = check(copy.on_disks());
-        }
-        Some(copy)
-    }
-
-    fn keeps_records(&self) -> bool {
-        let head = &self.continued.head;
-        self.is_in_sync && self.replica.as_ref().is_some_and(|it| it.keeps_records_under(head))
+        let to_read = own.offsets_to_read(&continued.head);
+        let blocks = BlockCheck::new(at, continued.head.seams, to_read);
+        Some(Self { continued, own, replica, objects: objects.uncached_view(), blocks })
     }
 
     pub(crate) async fn read_blocks(&mut self, deadline: Instant) -> Result<(), StoreError> {
-        self.blocks.read_until(&self.objects, &self.chain, deadline).await
+        let Some(chain) = self.continued.chain() else { return Ok(()) };
+        self.blocks.read_until(&self.objects, &chain, deadline).await
     }
 
-    /// The offsets that the store lacks, and that the next leader may delete on its disk. Includes
-    /// the damaged blocks that were read so far.
-    pub(crate) async fn dropped(&self) -> Result<Vec<HiddenRange>, StoreError> {
-        let held = match &self.replica {
-            _ if self.keeps_records() => return Ok(Vec::new()),
-            Some(replica) if self.is_sole => self.overlap(replica.reader()),
-            _ => self.chain.log_start..self.chain.last.name.end,
+    /// Includes the damaged blocks that were read so far. The histories can differ only if the
+    /// catalog `is_adopted`.
+    pub(crate) async fn facts(
+        &self,
+        is_adopted: bool,
+        now: TimestampMs,
+    ) -> Result<PartitionFacts, StoreError> {
+        let stored = self.continued.head;
+        let mut facts = PartitionFacts {
+            topic: self.continued.topic.clone(),
+            at: self.continued.at,
+            stored,
+            own: self.own.clone(),
+            shared_end: None,
+            comparison: Comparison::default(),
+            lacking: Vec::new(),
+            unread: self.blocks.unread(),
+            below_log_start: None,
         };
-        if held.is_empty() {
+        if is_adopted {
+            let reader = self.replica.as_ref().map(|replica| replica.reader().clone());
+            let below = self.continued.own_records(&self.own, reader, &self.objects, now);
+            facts.below_log_start = below.await;
+        }
+        let Some(chain) = self.continued.chain() else { return Ok(facts) };
+        facts.lacking = self.lacking(&chain).await?;
+        if self.own.shares_last_object(&stored) {
+            facts.shared_end = Some(stored.remote_end);
+        } else if is_adopted {
+            facts.shared_end = self.shared_end(&chain).await?;
+            facts.comparison = self.compare(&chain).await?;
+        }
+        Ok(facts)
+    }
+
+    /// Looks only at the offsets that the next leader may delete.
+    async fn lacking(&self, chain: &Chain) -> Result<Vec<Range<Offset>>, StoreError> {
+        let deletable = self.own.deletable(&self.continued.head);
+        if deletable.is_empty() {
             return Ok(Vec::new());
         }
-        let mut lacking = match self.lacking(&Chain { log_start: held.start, ..self.chain }).await {
-            Ok(lacking) => lacking,
+        let chain = Chain { log_start: deletable.start, ..*chain };
+        let mut lacking = match self.missing_objects(&chain).await {
+            Ok(missing) => missing,
             Err(RemoteError::Store(error)) if error.cause != Cause::NoCatalog => return Err(error),
-            Err(_) => vec![held.clone()],
+            Err(_) => vec![deletable],
         };
         lacking.extend_from_slice(&self.blocks.damaged);
-        let within =
-            lacking.into_iter().map(|hole| hole.start.max(held.start)..hole.end.min(held.end));
-        let dropped = within.filter_map(|offsets| self.continued.hides(offsets, Hiding::Dropped));
-        Ok(dropped.collect())
+        Ok(lacking)
     }
 
-    /// The offsets of the chain that a disk may have, without those that local retention has
-    /// deleted here.
-    fn on_disks(&self) -> Range<Offset> {
-        let remote_end = self.chain.last.name.end;
-        let Some(replica) = &self.replica else { return self.chain.log_start..remote_end };
-        let own = self.overlap(replica.reader());
-        if self.is_in_sync { own } else { own.start..remote_end }
-    }
-
-    async fn lacking(&self, chain: &Chain) -> Result<Vec<Range<Offset>>, RemoteError> {
+    async fn missing_objects(&self, chain: &Chain) -> Result<Vec<Range<Offset>>, RemoteError> {
         let sizes = object_sizes(&**self.objects.store(), chain.partition).await?;
-        let mut lacking = Vec::new();
+        let mut missing = Vec::new();
         for object in self.objects.all_with_holes(chain).await? {
-            let is_lacking = match sizes.get(&object.name) {
+            let is_missing = match sizes.get(&object.name) {
                 Some(bytes) if !object.is_lost() => {
                     self.objects.has_wrong_size(chain, &object, *bytes).await?
                 }
                 _ => true,
             };
-            lacking.extend(is_lacking.then_some(object.name.first..object.name.end));
+            missing.extend(is_missing.then_some(object.name.first..object.name.end));
         }
         for name in sizes.keys() {
             if is_loss_mark(name) && self.objects.confirms_loss(chain, name).await? {
-                lacking.push(name.first..name.end);
+                missing.push(name.first..name.end);
             }
         }
-        Ok(lacking)
+        Ok(missing)
     }
 
-    /// The offsets at which an adopted catalog may replace records. `planned` is the controller's
-    /// estimate from the heads.
-    pub(crate) async fn replaced(
-        &self,
-        planned: Option<Range<Offset>>,
-    ) -> Result<Option<Range<Offset>>, StoreError> {
-        let ranges = [self.replaced_on_disks(planned).await?, self.replaced_and_deleted().await?];
-        let ranges = ranges.into_iter().flatten();
-        Ok(ranges.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end)))
-    }
-
-    /// Consumers may have read records that were deleted since. Their offsets count as
-    /// replaced, unless both histories provably share them.
-    async fn replaced_and_deleted(&self) -> Result<Option<Range<Offset>>, StoreError> {
-        // A deletion raises the remote end, but not the saved end.
-        let saved_end = self.head.map_or(Offset::ZERO, |head| head.saved_end);
-        let shared_end = self.fork().map_or(saved_end, |fork| fork.min(saved_end));
-        let mut start = shared_end.max(self.chain.log_start);
-        if start < self.deleted_end {
-            let equal_end = self.equal_end(self.first_difference().await?).await?;
-            let proven_end = self.shared_end().await?.max(equal_end);
-            start = start.max(proven_end.unwrap_or(start));
-        }
-        Ok((start < self.deleted_end).then_some(start..self.deleted_end))
-    }
-
-    async fn replaced_on_disks(
-        &self,
-        planned: Option<Range<Offset>>,
-    ) -> Result<Option<Range<Offset>>, StoreError> {
-        let own_last = self.head.and_then(|head| head.last);
-        if own_last == Some(self.chain.last) {
-            return Ok(planned);
-        }
-        let estimate = planned.as_ref().map(|offsets| offsets.start);
-        let is_abandoned = own_last.is_some_and(|last| !self.chain.seams.admit(&last.name));
-        // The offset from which records may differ although this broker cannot compare them.
-        let mut unproven = match self.shared_end().await? {
-            Some(_) if self.is_sole => None,
-            Some(shared_end) => estimate.or(self.fork()).map(|start| start.max(shared_end)),
-            None => estimate.or(self.fork().filter(|_| is_abandoned || !self.is_sole)),
-        };
-        let differing = self.first_difference().await?;
-        // Groups are moved back to the start, so a wide estimate would repeat valid records.
-        if unproven.is_some() {
-            unproven = unproven.max(self.equal_end(differing).await?);
-        }
-        let start = differing.into_iter().chain(unproven).min();
-        let end = planned.map_or(self.chain.last.name.end, |offsets| offsets.end);
-        Ok(start.map(|start| start..end).filter(|offsets| !offsets.is_empty()))
-    }
-
-    /// Whether a comparison proves that the store has another record at `offset` than the leader.
-    pub(crate) async fn is_replaced_at(&self, offset: Offset) -> Result<bool, StoreError> {
-        let Some(replica) = self.replica.as_ref().filter(|_| self.is_in_sync) else {
-            return Ok(false);
-        };
-        let is_comparable = self.overlap(replica.reader()).contains(&offset);
-        Ok(is_comparable && self.contradicts_at(replica, offset).await? == Some(true))
-    }
-
-    /// Whether [`conflict`](Self::conflict) can compare the records of the next leader.
-    pub(crate) const fn can_find_conflict(&self) -> bool {
-        self.is_in_sync && self.replica.is_some()
-    }
-
-    /// The offsets at which the next leader would keep other records than the store has. A leader
-    /// compares only epochs, which two drills or two copies of a disk may share.
-    pub(crate) async fn conflict(&self) -> Result<Option<HiddenRange>, StoreError> {
-        if !self.keeps_records() {
-            return Ok(None);
-        }
-        let Some(start) = self.first_difference().await? else { return Ok(None) };
-        Ok(self.continued.hides(start..self.chain.last.name.end, Hiding::Abandoned))
-    }
-
-    /// The end of this cluster's objects, if the catalog continues all of them.
-    async fn shared_end(&self) -> Result<Option<Offset>, StoreError> {
-        let Some(last) = self.head.and_then(|head| head.last) else {
+    async fn shared_end(&self, chain: &Chain) -> Result<Option<Offset>, StoreError> {
+        let Some(last) = self.own.head.and_then(|head| head.last) else {
             return Ok(Some(Offset::ZERO));
         };
         let offset = last.name.end.plus(-1);
-        if !self.chain.contains(offset) {
+        if !chain.contains(offset) {
             return Ok(None);
         }
-        let trailer = readable(self.objects.find(&self.chain, offset).await)?;
+        let trailer = readable(self.objects.find(chain, offset).await)?;
         Ok(trailer.filter(|trailer| trailer.object.name == last.name).map(|_| last.name.end))
     }
 
-    /// The first offset after an attachment that only one of the two histories has.
-    fn fork(&self) -> Option<Offset> {
-        let both = [self.head.map_or(Seams::NONE, |head| head.seams), self.chain.seams];
-        let all = both.iter().flat_map(Seams::all);
-        let unshared =
-            all.filter(|seam| !both.iter().all(|seams| seams.all().any(|it| it == *seam)));
-        unshared.map(|seam| seam.end).min()
-    }
-
-    /// The offset from which the replica has other records than the store. Two histories never
-    /// meet again, so equal last batches prove that there is no such offset.
-    async fn first_difference(&self) -> Result<Option<Offset>, StoreError> {
-        let Some(replica) = &self.replica else { return Ok(None) };
-        let overlap = self.overlap(replica.reader());
-        let mut equal_end = overlap.start;
-        let mut first = overlap.end.plus(-1);
-        if overlap.is_empty() || !self.differs_at(replica, first).await? {
-            return Ok(None);
-        }
-        while equal_end < first {
-            let middle = equal_end.plus((first.get() - equal_end.get()) / 2);
-            if self.differs_at(replica, middle).await? {
-                first = middle;
-            } else {
-                equal_end = middle.next();
-            }
-        }
-        if self.is_served {
-            return Ok(Some(first));
-        }
-        let reader = replica.reader().clone();
-        Ok(run_blocking(move || has_records_from(&reader, first)).await.then_some(first))
-    }
-
-    /// The offset below which a comparison proves that the next leader has the store's records.
-    async fn equal_end(&self, differing: Option<Offset>) -> Result<Option<Offset>, StoreError> {
-        let Some(replica) = self.replica.as_ref().filter(|_| self.is_in_sync) else {
-            return Ok(None);
+    async fn compare(&self, chain: &Chain) -> Result<Comparison, StoreError> {
+        let (Some(replica), Some(local)) = (&self.replica, &self.own.replica) else {
+            return Ok(Comparison::default());
         };
-        let overlap = self.overlap(replica.reader());
-        let end = differing.unwrap_or(overlap.end);
-        let is_equal =
-            overlap.start < end && self.contradicts_at(replica, end.plus(-1)).await? == Some(false);
-        Ok(is_equal.then_some(end))
+        let overlap = self.own.overlap(&self.continued.head);
+        let mut search = DifferenceSearch::new(overlap, local.keeps_records);
+        while let Some(offset) = search.next_offset() {
+            let history = self.history_at(replica, chain, offset).await?;
+            search.observe(offset, history);
+        }
+        let mut found = search.found();
+        if let Some(first) = found.differing.filter(|_| !self.own.is_served) {
+            let reader = replica.reader().clone();
+            let has_records = run_blocking(move || has_records_from(&reader, first)).await;
+            found.differing = has_records.then_some(first);
+        }
+        Ok(found)
     }
 
-    /// Batches that cannot be compared differ, unless the replica keeps its records anyway.
-    async fn differs_at(&self, replica: &Partition, offset: Offset) -> Result<bool, StoreError> {
-        let compared = self.contradicts_at(replica, offset).await?;
-        Ok(compared.unwrap_or_else(|| !replica.keeps_records_under(&self.continued.head)))
-    }
-
-    /// `None` if the batches cannot be compared.
-    async fn contradicts_at(
+    async fn history_at(
         &self,
         replica: &Partition,
+        chain: &Chain,
         offset: Offset,
-    ) -> Result<Option<bool>, StoreError> {
+    ) -> Result<History, StoreError> {
         let reader = replica.reader().clone();
         let own = run_blocking(move || reader.batch_at(offset).ok().flatten()).await;
-        let block = readable(self.objects.block_with(&self.chain, offset).await)?;
+        let block = readable(self.objects.block_with(chain, offset).await)?;
         let stored = block.as_ref().and_then(|block| block.headers_from(offset).next());
-        Ok(own.zip(stored).map(|(own, stored)| contradicts(&own, &stored)))
-    }
-
-    /// The offsets that both the disk and the chain have.
-    fn overlap(&self, reader: &LogReader) -> Range<Offset> {
-        let start = reader.local_start().max(self.chain.log_start);
-        start..reader.log_end().min(self.chain.last.name.end)
+        let (Some(own), Some(stored)) = (own, stored) else { return Ok(History::Unknown) };
+        let checksum = (own.record_count > 0).then_some(own.crc);
+        let own = Fingerprint { epoch: Some(own.leader_epoch.get()), checksum };
+        let stored =
+            Fingerprint { epoch: Some(stored.leader_epoch.get()), checksum: Some(stored.crc) };
+        Ok(own.compare(stored))
     }
 }
 
@@ -320,8 +197,8 @@ impl<'a> OwnCopy<'a> {
 pub(crate) struct KeptRecords {
     /// The first such offset of each partition.
     pub(crate) starts: Vec<(TopicName, PartitionIndex, Offset)>,
-    /// The number of partitions in which only other brokers may have such records.
-    pub(crate) unchecked: usize,
+    /// The partitions in which only other brokers may have such records.
+    pub(crate) unchecked: Vec<(TopicName, PartitionIndex)>,
 }
 
 impl KeptRecords {
@@ -345,23 +222,18 @@ impl KeptRecords {
                 continue;
             }
             let Ok(replica) = table.get(at) else {
-                kept.unchecked += 1;
+                kept.unchecked.push((topic.name.clone(), entry.index));
                 continue;
             };
             let start = stored_end.max(replica.reader().local_start());
             if !replica.starts_over_under(&head) && has_records_from(replica.reader(), start) {
                 kept.starts.push((topic.name.clone(), entry.index, start));
             } else if entry.replicas.len() > 1 && !entry.isr.contains(&table.me()) {
-                kept.unchecked += 1;
+                kept.unchecked.push((topic.name.clone(), entry.index));
             }
         }
         kept
     }
-}
-
-/// A start from an older copy of a disk uses its epochs again, so the checksums count, too.
-fn contradicts(own: &BatchHeader, stored: &BatchHeader) -> bool {
-    own.leader_epoch != stored.leader_epoch || (own.record_count > 0 && own.crc != stored.crc)
 }
 
 /// Markers are no records: a restore appends them to abort the open transactions.

@@ -2,4 +2,233 @@
 
 use crate::code::codes;
 
-codes! {}
+pub const DISCARD_LOCAL: &str = "--discard-local";
+pub const ACCEPT_UNREAD: &str = "--accept-unread";
+
+codes! {
+    /// The store has other records at offsets that this cluster has used, for example in a drill.
+    /// The cluster loses its own records from there on. The first offset may be a low estimate.
+    REPLACED = "replaced", Lost, RefuseWithout(DISCARD_LOCAL),
+        "the catalog may replace records that this cluster has acknowledged, in {subjects}",
+        ". Save them with `thalweg consume --format json`, and accept their loss with \
+         --discard-local; --dry-run then lists them all. If another cluster has taken this \
+         cluster's store over by mistake, use --ignore-catalog instead";
+
+    /// No record is replaced now, but a record that a producer writes during the attach would be.
+    WRITABLE = "writable", Unknown, RefuseWithout(DISCARD_LOCAL),
+        "this cluster has no records that the catalog replaces, but it accepts writes at the \
+         catalog's offsets in {subjects}",
+        ". That is usual in a drill, and for a topic that became tiered after the backup. The \
+         search for losses is complete: stop the producers of these partitions, and confirm that \
+         with --discard-local";
+
+    /// The owner of the store has deleted records that this cluster still has, for example from a
+    /// backup.
+    DELETED = "deleted", Lost, RefuseWithout(DISCARD_LOCAL),
+        "the catalog has deleted records that this cluster still has, although their retention \
+         has not passed: {subjects}",
+        ". To read them, restore the backup --without-tiering into another cluster. Accept their \
+         loss with --discard-local; --dry-run then lists them all";
+
+    /// Objects are missing or damaged, and the disks cannot fill the holes. A leader deletes the
+    /// records that the catalog lists if its log is shorter than the catalog, differs from the
+    /// store, or has had transactions.
+    DROPPED = "dropped", Lost, RefuseWithout(DISCARD_LOCAL),
+        "the store lacks records whose last copy the attach may delete on this cluster's disks: \
+         {subjects}",
+        ". Put their objects back. Or save the records, copy the data folders, and accept the \
+         loss with --discard-local; --dry-run then lists them all";
+
+    /// The attach reads all records in the store that it may delete on the disks. The command
+    /// continues while that advances, so it refuses only if the store is too slow for one request.
+    UNREAD = "unread", Unknown, RefuseWithout(ACCEPT_UNREAD),
+        "the objects were not all read in time, so the attach may delete the last good copy of a \
+         damaged block in {subjects}. Keep the backup or a copy of the data folders until \
+         `thalweg remote verify --records` passes",
+        ". Repeat the attach to continue, or allow a longer --timeout. To go on without these \
+         checks, add --accept-unread";
+
+    /// The cluster has used offsets beyond the catalog's end, and no longer has their records.
+    GAP = "gap", Lost, RefuseWithout(DISCARD_LOCAL),
+        "reads will fail at offsets that this cluster has used beyond the catalog's end, unless a \
+         disk still has their records: {subjects}. Consumers must then seek past these offsets, \
+         and backups need --skip-damaged",
+        ". To avoid that, attach a new cluster instead. Or accept the gap with --discard-local";
+
+    /// The cluster would take the store over without a topic that the store has. Somebody may have
+    /// deleted the topic only to tidy up after a drill.
+    DELETED_TOPIC = "deleted-topic", Lost, RefuseWithout(DISCARD_LOCAL),
+        "this cluster has deleted topic {subjects}, which the store still has, and cannot bring a \
+         deleted topic back",
+        ". Take the store over with a new cluster, or go on without the topic with \
+         --discard-local; the store then keeps its objects";
+
+    /// A cluster without objects of its own would take the store over, and ignore its catalog.
+    IGNORED_STORE = "ignored-store", Lost, RefuseWithout(DISCARD_LOCAL),
+        "this cluster has no lists of objects of its own, so --ignore-catalog would give up all \
+         records in the store",
+        ". Choose an intact catalog from `thalweg remote catalogs` with --catalog, give this \
+         cluster another prefix, or accept that with --discard-local";
+
+    /// The store is an older copy, or another store. The disks may no longer have the records that
+    /// only the later catalog lists.
+    OUTDATED_CATALOG = "outdated-catalog", Unknown, Refuse,
+        "the store's newest catalog, {newest}, is older than this cluster's catalog {own}",
+        "; check tiering.url and try again. If the store has lost that catalog, use \
+         --ignore-catalog";
+
+    /// Two drills, or two copies of a disk, have written other records in the same leader epoch. A
+    /// leader compares only epochs, so the disks and the store would keep differing.
+    CONFLICT = "conflict", Lost, Refuse,
+        "this cluster has other records than the store in the same leader epoch, and would go on \
+         serving them: {subjects}",
+        ". Attach a new cluster instead. Or save these records, remove them with `thalweg topic \
+         delete-records`, and attach again; partitions without leaders first need an attach with \
+         only --ignore-catalog";
+
+    /// A broker compares only its own replicas with the store, so it cannot rule out a `conflict`
+    /// on other brokers.
+    UNCOMPARED = "uncompared", Unknown, Warn,
+        "{subjects} could not be checked for records that differ from the store's but would stay, \
+         because the answering broker has no in-sync replica",
+        ". If a drill or an older copy of a disk has written to them, attach a new cluster instead";
+
+    /// A drill's records cannot be told from real records that were not uploaded yet, so both stay.
+    KEPT = "kept", Proven, Warn,
+        "this cluster keeps its own records beyond the catalog's end, even with --discard-local, \
+         and a take-over uploads them: in {subjects}",
+        ". If a drill has written them, attach a new cluster instead";
+
+    /// Only other brokers can tell whether these partitions have records that are `kept`.
+    KEPT_ELSEWHERE = "kept-elsewhere", Unknown, Warn,
+        "{subjects} could not be checked on other brokers for records beyond the catalog's end, \
+         which would stay",
+        ". Only if a drill has written to this cluster, attach a new cluster instead";
+
+    /// The catalog lists objects that the store lacks. Only reads of their offsets fail.
+    MISSING = "missing", Lost, Warn,
+        "the store lacks the objects of {subjects}",
+        "; put them back from a copy of the store";
+
+    /// The store has objects that the continued catalog does not list. They were uploaded after
+    /// that catalog, or belong to another history.
+    ABANDONED = "abandoned", Lost, Warn,
+        "the take-over does not continue the objects of {subjects}, and deletes them after the \
+         hold",
+        "";
+
+    /// The attach could not find or name all holes in the store. It deletes no last copy because
+    /// of that.
+    UNLISTED = "unlisted", Unknown, Warn,
+        "the expired and missing records of {subjects} are not all named, because {cause}",
+        "; allow a longer --timeout, or run `thalweg remote verify` afterwards";
+
+    /// A consumer that keeps its own position is not moved back. `Admin::attach_remote` moves no
+    /// group either. Move them to the first replaced offset.
+    SKIPPING_CONSUMERS = "skipping-consumers", Unknown, Warn,
+        "consumers that have read replaced records skip the new records at those offsets, unless \
+         they are moved back",
+        ". `thalweg remote attach` does that only for the committed offsets of groups and queues";
+
+    /// The offsets of a group with members cannot be changed.
+    ACTIVE_GROUP = "active-group", Unknown, Warn,
+        "group {subjects} is not moved back: it has active members", RESET;
+
+    /// Moving the group to an estimate could repeat valid records.
+    ESTIMATED_START = "estimated-start", Unknown, Warn,
+        "group {subjects} is not moved back: the first replaced offset is only an estimate, and \
+         may be too low",
+        RESET;
+
+    /// The group's coordinator has not accepted the new offsets.
+    FAILED_MOVE = "failed-move", Unknown, Warn,
+        "group {subjects} is not moved back: {cause}", RESET;
+
+    /// The coordinators of some groups have not responded.
+    UNCHECKED_GROUPS = "unchecked-groups", Unknown, Warn,
+        "not all groups could be checked: {cause}", RESET;
+
+    /// An id has another schema in this cluster than in the store.
+    SCHEMA_CONFLICT = "schema-conflict", Lost, Refuse,
+        "the store's records would be decoded with other schemas: {subjects}",
+        ". Attach a cluster without schemas, or first delete this cluster's version permanently \
+         with `thalweg schema delete`";
+
+    /// A store of release 0.3.0 has no schemas, so their ids cannot be compared. Restore or import
+    /// the original schemas before you register any other schema.
+    OTHER_SCHEMAS = "other-schemas", Unknown, Warn,
+        "the cluster of the catalog had schemas, but the store has none. Its records are decoded \
+         with this cluster's schemas of the same ids, which is wrong unless you have imported them \
+         from that cluster",
+        "";
+
+    /// The attach creates topics, but has found no schemas. That is right if they use none.
+    NO_SCHEMAS = "no-schemas", Unknown, Warn,
+        "neither the store nor this cluster has schemas",
+        ". If the records of these topics have schemas, restore or import them, or they cannot be \
+         decoded";
+
+    /// The newest copy of the schemas is damaged or missing. The attach uses an older copy.
+    DAMAGED_SCHEMAS = "damaged-schemas", Unknown, Warn,
+        "/{subjects} cannot be used, so the newest schemas may be missing: {cause}", "";
+
+    /// The built-in registry cannot write to this cluster's topic of schemas.
+    UNRESTORED_SCHEMAS = "unrestored-schemas", Unknown, Warn,
+        "the schemas in the store are not restored, because _schemas is a mirror or belongs to \
+         another registry",
+        "";
+
+    /// A catalog of release 0.3.0 does not list the transactions within which its objects end. The
+    /// search for them has not finished.
+    SLOW_TRANSACTIONS = "slow-transactions", Unknown, Refuse,
+        "the search for unfinished transactions in the store's last objects takes too long",
+        "; allow a longer --timeout";
+
+    /// The search for unfinished transactions in a store of release 0.3.0 has failed. A backup or
+    /// standby may take a finished transaction for open.
+    UNREAD_TRANSACTIONS = "unread-transactions", Unknown, Warn,
+        "the last objects of {subjects} cannot be read, so the outcomes of their last transactions \
+         are unknown to later backups and standbys",
+        "; make the objects readable first";
+
+    /// Below metadata version 6, a cluster cannot keep the outcomes of such transactions.
+    OPEN_TRANSACTIONS = "open-transactions", Lost, Refuse,
+        "the store's objects end within transactions", UPGRADE;
+
+    /// Like `open-transactions`, but the objects do not show whether such a transaction exists.
+    POSSIBLE_TRANSACTIONS = "possible-transactions", Unknown, Warn,
+        "the objects may end within transactions", UPGRADE;
+
+    /// A topic gets a setting from the catalog. A changed `cleanup.policy` does not undo the
+    /// compactions of a drill: take over with a new cluster instead.
+    CHANGED_SETTING = "changed-setting", Proven, Warn,
+        "the catalog changes {setting}: {subjects}", "";
+
+    /// A topic keeps a longer retention, and gains no consent to delete its objects.
+    SAFER_SETTING = "safer-setting", Proven, Warn,
+        "this cluster keeps settings that protect records better than the catalog's: {subjects}",
+        "; `thalweg topic alter` changes them";
+
+    /// The catalog is from release 0.3.0.
+    UNLIMITED_RETENTION = "unlimited-retention", Proven, Warn,
+        "the catalog does not tell the default retention of its cluster, so topics without their \
+         own retention.ms keep all records",
+        "; set it with `thalweg topic alter`";
+
+    /// An attach removes no partition.
+    MORE_PARTITIONS = "more-partitions", Proven, Warn,
+        "this cluster keeps more partitions than the catalog has, so keys may go to other \
+         partitions: {subjects}",
+        ". If a drill has added them, attach a new cluster instead";
+
+    /// An attach restores no topic from the trash, whatever the catalog says.
+    TRASHED_TOPICS = "trashed-topics", Proven, Warn,
+        "these deleted topics stay in the trash, and no longer expire there: {subjects}",
+        ". `thalweg trash restore` brings a topic back, and `thalweg trash purge` removes it";
+}
+
+const RESET: &str = ". A group that has read replaced records skips the new records; in that case, \
+    stop its members, and run {resets}";
+
+const UPGRADE: &str = "; to keep their outcomes in later backups and standbys, run `thalweg \
+    cluster upgrade` before the attach";

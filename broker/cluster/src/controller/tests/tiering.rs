@@ -8,9 +8,11 @@ use thalweg_harness::assert_caught;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::Head;
 use thalweg_storage::object::{ObjectName, ObjectRef};
+use thalweg_verdicts::table::attach;
 
 use super::topics::alter;
 use super::{Cluster, at, id, new_topic, registration, report, restored};
+use crate::controller::attachment::catalog_verdict;
 use crate::controller::{NewTopic, TopicChange, recover, removal, replicas};
 use crate::log::stored::encode_snapshot;
 use crate::metadata::entry_id::EntryId;
@@ -372,6 +374,24 @@ fn new_cluster_ignores_a_catalog_only_on_request() {
     };
     assert!(attach(false).unwrap_err().to_string().contains("--catalog"));
     attach(true).unwrap();
+}
+
+#[test]
+fn foreign_catalog_is_neither_outdated_nor_given_up() {
+    let mut cluster = tiered();
+    let own = cluster.begin_catalog(2);
+    assert!(cluster.confirm_catalog(&own));
+    let codes = |number, ignore_catalog| {
+        let (catalog, _) = tiered().take_catalog(number);
+        let newest = Some((catalog.label().name, catalog.encode()));
+        let order =
+            AttachOrder { newest, take_over: true, ignore_catalog, ..AttachOrder::default() };
+        catalog_verdict(&cluster.image, &order).codes()
+    };
+    assert_eq!(codes(1, false), [attach::OUTDATED_CATALOG]);
+    assert_eq!(codes(3, true), [attach::IGNORED_STORE]);
+    assert!(codes(3, false).is_empty());
+    assert!(codes(2, true).is_empty(), "the cluster knows its own catalog");
 }
 
 #[test]

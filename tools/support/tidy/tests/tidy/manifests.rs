@@ -22,7 +22,7 @@ const ORDER: &[(&str, &[&str])] = &[
     ("broker/groups", &["protocol", "foundation", "base"]),
     ("broker/queues", &["protocol", "foundation", "base", "groups"]),
     ("broker/registry", &["protocol", "schema-formats", "foundation"]),
-    ("broker/cluster", &["protocol", "foundation", "storage", "base", "metrics"]),
+    ("broker/cluster", &["protocol", "verdicts", "foundation", "storage", "base", "metrics"]),
     ("broker/partition", &["protocol", "foundation", "storage", "base", "metrics"]),
     (
         "broker/auth",

@@ -1,0 +1,239 @@
+//! The codes of an attach, for scripted histories and for single facts.
+
+mod model;
+mod random;
+
+use std::ops::Range;
+
+use thalweg_protocol::{Offset, ProducerId, ProducerPair};
+use thalweg_storage::object::PendingMarker;
+use thalweg_verdicts::Code;
+use thalweg_verdicts::table::attach::{self, ACCEPT_UNREAD, DISCARD_LOCAL};
+
+use self::model::{AT, Cluster, World, topic};
+use super::facts::{Adoption, Check, Facts, SchemaFacts, SchemaObstacle, TopicChanges, Unfinished};
+use super::verdict::assess;
+use crate::cluster::{Attachment, CatalogName, rule_on_attach};
+use crate::tiering::{HiddenRange, Hiding, KeptRecords, Standing};
+
+fn codes(facts: &Facts) -> Vec<&'static Code> {
+    assess(facts).verdict.codes()
+}
+
+/// The first replaced offset, and whether it is proven.
+fn replaced_start(world: &World) -> (i64, bool) {
+    let replaced = assess(&world.facts()).replaced;
+    (replaced[0].start.get(), replaced[0].is_proven)
+}
+
+fn refusal(facts: &Facts, given_options: &[&str]) -> Option<String> {
+    rule_on_attach(&assess(facts).verdict, given_options).err().map(|refusal| refusal.to_string())
+}
+
+fn hidden(offsets: Range<i64>, cause: Hiding) -> HiddenRange {
+    let offsets = Offset::new(offsets.start)..Offset::new(offsets.end);
+    HiddenRange::new(&topic(), AT, offsets, cause).unwrap()
+}
+
+fn check<T>(result: Result<T, Unfinished>) -> Check<T> {
+    Check { topic: topic(), at: AT, result }
+}
+
+/// A backup with two records, and a store with three records.
+fn restored() -> World {
+    let mut original = Cluster::with_records(2);
+    let backup = original.copy();
+    original.store();
+    World::new(&backup, &original, false)
+}
+
+#[test]
+fn short_log_cannot_fill_a_hole_in_the_store() {
+    let mut world = restored();
+    assert!(codes(&world.facts()).is_empty());
+    world.damaged_offsets = vec![0];
+    assert_eq!(codes(&world.facts()), [attach::DROPPED]);
+    assert_eq!(assess(&world.facts()).hidden, [hidden(0..1, Hiding::Dropped)]);
+}
+
+#[test]
+fn unread_blocks_need_their_own_option() {
+    let facts = World { read_budget: 1, ..restored() }.facts();
+    assert_eq!(codes(&facts), [attach::UNREAD]);
+    let text = refusal(&facts, &[DISCARD_LOCAL]).unwrap();
+    assert!(text.contains("history:0 from offset 1 to 1"), "{text}");
+    assert_eq!(refusal(&facts, &[ACCEPT_UNREAD]), None);
+}
+
+#[test]
+fn one_refusal_names_all_losses_of_a_drill() {
+    let mut original = Cluster::with_records(2);
+    let mut drill = original.successor();
+    original.store();
+    assert_eq!(codes(&World::new(&drill, &original, true).facts()), [attach::WRITABLE]);
+
+    drill.append();
+    original.delete_before(1);
+    original.store();
+    let facts = World::new(&drill, &original, true).facts();
+    assert_eq!(codes(&facts), [attach::REPLACED, attach::DELETED, attach::SKIPPING_CONSUMERS]);
+    let text = refusal(&facts, &[ACCEPT_UNREAD]).unwrap();
+    assert!(text.contains("in history:0 from offset 2. "), "{text}");
+    assert!(text.contains("history:0 from offset 0 to 0"), "{text}");
+    assert_eq!(refusal(&facts, &[DISCARD_LOCAL]), None);
+}
+
+#[test]
+fn deleted_records_of_a_drill_count_as_replaced() {
+    let mut original = Cluster::with_records(1);
+    let mut drill = original.successor();
+    for _ in 0..2 {
+        drill.append();
+        original.store();
+    }
+    assert_eq!(replaced_start(&World::new(&drill, &original, true)), (1, true));
+    for before in [2, 3] {
+        drill.delete_before(before);
+        let world = World::new(&drill, &original, true);
+        assert_eq!(codes(&world.facts()), [attach::REPLACED, attach::SKIPPING_CONSUMERS]);
+        assert_eq!(replaced_start(&world), (1, false));
+    }
+}
+
+#[test]
+fn deleted_records_beyond_the_catalog_leave_a_gap() {
+    let original = Cluster::with_records(1);
+    let mut drill = original.successor();
+    drill.append();
+    drill.append();
+    drill.delete_before(2);
+    let facts = World::new(&drill, &original, true).facts();
+    assert_eq!(codes(&facts), [attach::REPLACED, attach::GAP, attach::SKIPPING_CONSUMERS]);
+}
+
+#[test]
+fn replaced_range_begins_where_the_histories_part() {
+    let mut original = Cluster::with_records(1);
+    let mut second = original.successor();
+    original.store();
+    second.store();
+    assert_eq!(replaced_start(&World::new(&original, &second, true)), (1, true));
+}
+
+#[test]
+fn other_records_in_the_same_epoch_need_a_comparison() {
+    let mut original = Cluster::with_records(1);
+    let mut older_disk = original.copy();
+    older_disk.append();
+    original.store();
+    let mut world = World::new(&older_disk, &original, true);
+    assert_eq!(codes(&world.facts())[2..], [attach::CONFLICT]);
+    assert!(refusal(&world.facts(), &[DISCARD_LOCAL, ACCEPT_UNREAD]).is_some());
+    world.standing = None;
+    assert_eq!(codes(&world.facts())[2..], [attach::UNCOMPARED]);
+}
+
+#[test]
+fn lagging_replica_hides_no_deleted_record() {
+    let mut original = Cluster::with_records(0);
+    original.append();
+    let backup = original.copy();
+    original.delete_before(1);
+    let world = World::new(&backup, &original, false);
+    let world = World { standing: Some(Standing::Outside), replica_end: 0, ..world };
+    assert_eq!(codes(&world.facts()), [attach::DELETED]);
+}
+
+#[test]
+fn only_a_take_over_gives_objects_and_topics_up() {
+    let facts = |take_over, skipped| Facts {
+        take_over,
+        plan: Attachment { skipped, ..Attachment::default() },
+        abandoned: vec![hidden(2..4, Hiding::Abandoned)],
+        ..Facts::default()
+    };
+    assert!(codes(&facts(false, vec![topic()])).is_empty());
+    assert!(codes(&facts(false, Vec::new())).is_empty());
+    assert_eq!(codes(&facts(true, Vec::new())), [attach::ABANDONED]);
+    assert_eq!(codes(&facts(true, vec![topic()])), [attach::DELETED_TOPIC]);
+}
+
+#[test]
+fn incomplete_listing_is_a_finding() {
+    let of = |result| codes(&Facts { listings: vec![check(result)], ..Facts::default() });
+    assert!(of(Ok(vec![hidden(0..2, Hiding::Expired)])).is_empty());
+    let overlapping = vec![hidden(2..4, Hiding::Missing), hidden(3..5, Hiding::Missing)];
+    assert_eq!(of(Ok(overlapping)), [attach::MISSING]);
+    assert_eq!(of(Err(Unfinished::TimedOut)), [attach::UNLISTED]);
+    assert_eq!(of(Ok(vec![hidden(0..2, Hiding::Expired); 101])), [attach::UNLISTED]);
+}
+
+/// Also forms the messages, which fails if a finding lacks a detail.
+fn adoption_codes(adoption: Adoption) -> Vec<&'static Code> {
+    let verdict = assess(&Facts { adoption, ..Facts::default() }).verdict;
+    let ruling = verdict.rule(&[]);
+    assert_eq!(ruling.refusals.len() + ruling.warnings.len(), verdict.findings().len());
+    verdict.codes()
+}
+
+#[test]
+fn each_changed_setting_has_its_own_message() {
+    let change = |setting: &str| (setting.to_owned(), "history from 1 to 2".to_owned());
+    let topics = TopicChanges {
+        lacks_retention: true,
+        safer: vec!["history has retention.ms=-1".to_owned()],
+        changed: vec![change("segment.ms"), change("segment.bytes")],
+        grown: vec!["history has 3 instead of 1".to_owned()],
+    };
+    let expected = [
+        attach::UNLIMITED_RETENTION,
+        attach::SAFER_SETTING,
+        attach::CHANGED_SETTING,
+        attach::CHANGED_SETTING,
+        attach::MORE_PARTITIONS,
+    ];
+    assert_eq!(adoption_codes(Adoption { topics, ..Adoption::default() }), expected);
+}
+
+#[test]
+fn records_beyond_the_catalog_are_kept_or_unchecked() {
+    let kept = KeptRecords {
+        starts: vec![(topic(), AT.partition, Offset::new(2))],
+        unchecked: vec![(topic(), AT.partition)],
+    };
+    let found = adoption_codes(Adoption { kept, ..Adoption::default() });
+    assert_eq!(found, [attach::KEPT, attach::KEPT_ELSEWHERE]);
+}
+
+#[test]
+fn damaged_schemas_and_their_obstacle_are_both_named() {
+    for (obstacle, code) in [
+        (SchemaObstacle::OtherRegistry, attach::OTHER_SCHEMAS),
+        (SchemaObstacle::ForeignTopic, attach::UNRESTORED_SCHEMAS),
+        (SchemaObstacle::Conflict("id 1 is another schema".to_owned()), attach::SCHEMA_CONFLICT),
+    ] {
+        let damaged = vec![(CatalogName { number: 1, random: 9 }, "it does not exist".to_owned())];
+        let schemas = SchemaFacts { damaged, obstacle: Some(obstacle), ..SchemaFacts::default() };
+        let found = adoption_codes(Adoption { schemas, ..Adoption::default() });
+        assert_eq!(found, [attach::DAMAGED_SCHEMAS, code]);
+    }
+}
+
+#[test]
+fn markers_matter_if_they_are_unknown_or_dropped() {
+    let unknown = PendingMarker::UNKNOWN_COMMITS;
+    let pair = ProducerPair { id: ProducerId::new(4), ..unknown.pair };
+    let known = PendingMarker { pair, ..unknown };
+    for (result, drops_markers, expected) in [
+        (Ok(vec![known]), false, None),
+        (Ok(Vec::new()), true, None),
+        (Ok(vec![known, unknown]), true, Some(attach::OPEN_TRANSACTIONS)),
+        (Ok(vec![unknown]), true, Some(attach::POSSIBLE_TRANSACTIONS)),
+        (Err(Unfinished::Failed), false, Some(attach::UNREAD_TRANSACTIONS)),
+        (Err(Unfinished::TimedOut), false, Some(attach::SLOW_TRANSACTIONS)),
+    ] {
+        let markers = vec![check(result)];
+        let found = adoption_codes(Adoption { markers, drops_markers, ..Adoption::default() });
+        assert_eq!(found, Vec::from_iter(expected));
+    }
+}
