@@ -13,7 +13,7 @@ use crate::console::Console;
 use crate::stderr::note;
 
 const STILL_WORKING: &str = "still working: the attach first reads all objects whose records it may delete on the disks. \
-    To skip that, copy the data folders, and use --discard-local, which also accepts all other losses";
+    To skip that, copy the data folders, and use --accept-unread";
 
 /// Options of `thalweg remote attach`.
 #[derive(Debug, Args)]
@@ -31,6 +31,10 @@ pub(crate) struct AttachArgs {
     /// their offsets)
     #[arg(long)]
     discard_local: bool,
+    /// Go on after a third of the timeout, although a damaged object that is still unread may lose
+    /// its last good copy on the disks (default: first read all such objects)
+    #[arg(long)]
+    accept_unread: bool,
     /// Continue from this catalog of `thalweg remote catalogs` (default: the newest)
     #[arg(long, value_name = "NAME", conflicts_with = "ignore_catalog")]
     catalog: Option<String>,
@@ -46,11 +50,16 @@ pub(crate) struct AttachArgs {
 
 impl AttachArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let Self { take_over, ignore_catalog, discard_local, catalog, dry_run, yes, connect } =
-            self;
+        let Self { dry_run, yes, connect, .. } = self;
         let admin = connect.client()?.admin();
-        let catalog = catalog.as_deref();
-        let options = AttachOptions { catalog, take_over, ignore_catalog, discard_local, dry_run };
+        let options = AttachOptions {
+            catalog: self.catalog.as_deref(),
+            take_over: self.take_over,
+            ignore_catalog: self.ignore_catalog,
+            discard_local: self.discard_local,
+            accept_unread: self.accept_unread,
+            dry_run,
+        };
         let mut shown = Vec::new();
         if !dry_run && !yes {
             let planning = AttachOptions { dry_run: true, ..options };

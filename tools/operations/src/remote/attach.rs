@@ -1,9 +1,7 @@
 //! Attaches the store after a loss of metadata, or to a new cluster, and says what that changes.
 //!
-//! The *store* has the older records of tiered topics as objects, and *catalogs*: copies of the
-//! topics' metadata. To *attach* it is to continue the topics from a catalog. After a *take-over*
-//! the cluster also writes to the store, but deletes nothing there during the *hold*. The brokers
-//! do the work; this file sends the request, and puts its effect into JSON and words.
+//! The brokers do the work. This file sends the request, and puts its effect into JSON and words.
+//! `docs/reference/glossary.md` explains catalogs and take-overs.
 
 use std::time::Duration;
 
@@ -11,15 +9,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, AttachRemote, ErrorCode, RemoteAttachment};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_verdicts::table::attach as codes;
+use thalweg_verdicts::{Finding, Subject, Verdict};
 
 use super::rewind::{MovedOffset, Rewind, interrupted, moves_in_words, replaced_starts};
 use super::status::StoreCatalog;
 use super::tiers::offsets_of;
 use crate::clock::wall_clock;
 use crate::{Failure, trash, values};
-
-const SCHEMAS_WARNING: &str = "neither the store nor this cluster has schemas. If the records of these topics \
-    have schemas, restore or import them, or they cannot be decoded";
 
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent switches of a command")]
@@ -32,6 +29,8 @@ pub struct AttachOptions<'a> {
     pub ignore_catalog: bool,
     /// Whether the catalog may replace records that this cluster has acknowledged.
     pub discard_local: bool,
+    /// Whether the disks may lose records whose objects were not read in time.
+    pub accept_unread: bool,
     /// Whether the effect is only computed.
     pub dry_run: bool,
 }
@@ -113,8 +112,9 @@ pub struct ReplacedRecords {
 
 pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachment, Failure> {
     let AttachOptions { take_over, discard_local, dry_run, .. } = options;
+    let mut verdict = Verdict::default();
     let (effect, moved_offsets) = if discard_local {
-        Box::pin(attach_with_rewind(admin, options)).await?
+        Box::pin(attach_with_rewind(admin, options, &mut verdict)).await?
     } else {
         (request(admin, options).await?, Vec::new())
     };
@@ -135,11 +135,10 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
         end: range.offsets.end.get(),
         cause: range.cause,
     });
-    let mut warnings = effect.warnings;
-    warnings.extend(lacks_schemas.then(|| SCHEMAS_WARNING.to_owned()));
-    if effect.is_changed {
-        warnings.extend(trash_warning(admin).await);
-    }
+    let trashed = if effect.is_changed { trash::names(admin).await } else { None };
+    verdict.extend(judge_topics(lacks_schemas, trashed));
+    // The broker has ruled on all findings that can refuse the attach.
+    let warnings = [effect.warnings, verdict.rule(&[]).warnings].concat();
     Ok(Attachment {
         dry_run,
         changed: effect.is_changed,
@@ -160,22 +159,20 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
     })
 }
 
-/// An attachment restores no topic, whatever the catalog says.
-async fn trash_warning(admin: &Admin) -> Option<String> {
-    let names = trash::names(admin).await?;
-    Some(format!(
-        "these deleted topics stay in the trash, and no longer expire there: {names}. \
-         `thalweg trash restore` brings a topic back, and `thalweg trash purge` removes it"
-    ))
+/// `trashed` lists the topics in the trash.
+fn judge_topics(lacks_schemas: bool, trashed: Option<String>) -> Verdict {
+    let schemas = lacks_schemas.then(|| Finding::new(codes::NO_SCHEMAS, Subject::Everything));
+    let trash = trashed.map(|names| Finding::new(codes::TRASHED_TOPICS, Subject::Other(names)));
+    schemas.into_iter().chain(trash).collect()
 }
 
 async fn request(admin: &Admin, options: AttachOptions<'_>) -> Result<RemoteAttachment, Failure> {
-    let AttachOptions { catalog, take_over, ignore_catalog, discard_local, dry_run } = options;
     let how = AttachRemote::new()
-        .take_over(take_over)
-        .ignore_catalog(ignore_catalog)
-        .discard_local(discard_local);
-    let effect = match (catalog, dry_run) {
+        .take_over(options.take_over)
+        .ignore_catalog(options.ignore_catalog)
+        .discard_local(options.discard_local)
+        .accept_unread(options.accept_unread);
+    let effect = match (options.catalog, options.dry_run) {
         (None, true) => admin.validate_attach(how).await?,
         (None, false) => admin.attach_remote(how).await?,
         (Some(name), true) => admin.validate_attach_at(how, name).await?,
@@ -185,26 +182,27 @@ async fn request(admin: &Admin, options: AttachOptions<'_>) -> Result<RemoteAtta
 }
 
 /// Moves the groups back first, so that an interruption can repeat records, but never skips any.
+/// Adds the groups that stay to `verdict`.
 async fn attach_with_rewind(
     admin: &Admin,
     options: AttachOptions<'_>,
+    verdict: &mut Verdict,
 ) -> Result<(RemoteAttachment, Vec<MovedOffset>), Failure> {
-    let mut plan = request(admin, AttachOptions { dry_run: true, ..options }).await?;
+    let plan = request(admin, AttachOptions { dry_run: true, ..options }).await?;
     let planned_starts = replaced_starts(&plan);
     let mut rewind = Rewind::plan(admin, &planned_starts, &plan).await;
     if options.dry_run {
-        plan.warnings.extend(rewind.warnings);
+        verdict.extend(rewind.verdict);
         return Ok((plan, rewind.moves));
     }
     let mut moved = rewind.execute(admin).await;
-    let mut effect =
-        request(admin, options).await.map_err(|failure| interrupted(failure, &moved))?;
+    let effect = request(admin, options).await.map_err(|failure| interrupted(failure, &moved))?;
     // The owner of the store may have written another catalog since the plan.
     let mut starts = replaced_starts(&effect);
     starts.retain(|at, start| planned_starts.get(at).is_none_or(|planned| *start < *planned));
     let mut late = Rewind::plan(admin, &starts, &effect).await;
     moved.extend(late.execute(admin).await);
-    effect.warnings.extend(rewind.warnings.into_iter().chain(late.warnings));
+    verdict.extend(rewind.verdict.into_iter().chain(late.verdict));
     Ok((effect, moved))
 }
 
@@ -259,5 +257,20 @@ impl Attachment {
             "The cluster only reads the store, and keeps new records on its disks; --take-over makes it the owner."
         }));
         effects
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_verdicts::table::attach;
+
+    use super::judge_topics;
+
+    #[test]
+    fn missing_schemas_and_the_trash_only_warn() {
+        assert!(judge_topics(false, None).findings().is_empty());
+        let verdict = judge_topics(true, Some("history".to_owned()));
+        assert_eq!(verdict.codes(), [attach::NO_SCHEMAS, attach::TRASHED_TOPICS]);
+        assert!(verdict.rule(&[]).refusals.is_empty());
     }
 }

@@ -10,15 +10,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, ErrorCode, GroupDetails, Offset, PartitionIndex, RemoteAttachment};
 use thalweg_protocol::LeaderEpoch;
+use thalweg_verdicts::table::attach as codes;
+use thalweg_verdicts::{Code, Finding, Subject, Verdict};
 
 use crate::failure::Failure;
 use crate::groups::{self, Offsets};
 use crate::values;
 
 const GROUPS_AT_ONCE: usize = 100;
-
-const ACTIVE: &str = "it has active members";
-const ESTIMATED: &str = "the first replaced offset is only an estimate, and may be too low";
 
 /// A committed offset that is moved back.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -53,83 +52,138 @@ pub(super) fn replaced_starts(effect: &RemoteAttachment) -> Offsets {
     starts
 }
 
+/// The committed offset of a group or queue in a partition with replaced records.
+struct Position {
+    group: String,
+    at: (String, PartitionIndex),
+    committed: Offset,
+    high_watermark: Offset,
+    reader: Reader,
+    is_active: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reader {
+    Group,
+    /// A queue that was just created or reset.
+    UnsavedQueue,
+    /// A queue whose save has the epochs of its records.
+    SavedQueue,
+}
+
+#[derive(Default)]
+struct Facts {
+    positions: Vec<Position>,
+    /// The reason why there may be further positions.
+    failure: Option<String>,
+    /// The partitions whose first replaced offset is no estimate.
+    proven: BTreeSet<(String, PartitionIndex)>,
+}
+
+impl Facts {
+    /// Adds the groups that can be described, also if there may be others.
+    async fn add_groups(&mut self, admin: &Admin, starts: &Offsets) -> Result<(), Failure> {
+        let listing = admin.list_groups(&[]).await?;
+        self.failure = listing.missing.first().map(|shard| shard.error.message.clone());
+        let names: Vec<_> = listing.groups.into_iter().map(|listed| listed.group).collect();
+        for chunk in names.chunks(GROUPS_AT_ONCE) {
+            for details in admin.describe_groups_and_queues(chunk).await? {
+                match &details.group.error {
+                    Some(error) if error.code != ErrorCode::UnknownGroup => {
+                        self.failure = Some(error.message.clone());
+                    }
+                    _ => self.add_group(&details, starts),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add_group(&mut self, details: &GroupDetails, starts: &Offsets) {
+        let group = &details.group;
+        for topic in &group.offsets {
+            for entry in &topic.partitions {
+                let at = (topic.name.clone(), entry.partition);
+                if !starts.contains_key(&at) {
+                    continue;
+                }
+                let reader = if details.queue.is_none() {
+                    Reader::Group
+                } else if entry.leader_epoch == LeaderEpoch::UNCHECKED {
+                    Reader::UnsavedQueue
+                } else {
+                    Reader::SavedQueue
+                };
+                self.positions.push(Position {
+                    group: group.group.clone(),
+                    at,
+                    committed: entry.committed,
+                    high_watermark: entry.high_watermark,
+                    reader,
+                    is_active: !group.members.is_empty(),
+                });
+            }
+        }
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Rewind {
     pub(super) moves: Vec<MovedOffset>,
-    pub(super) warnings: Vec<String>,
-    /// The partitions whose first replaced offset is no estimate.
-    proven: BTreeSet<(String, PartitionIndex)>,
+    /// The groups that are not moved.
+    pub(super) verdict: Verdict,
 }
 
 impl Rewind {
     pub(super) async fn plan(admin: &Admin, starts: &Offsets, effect: &RemoteAttachment) -> Self {
         let proven = effect.replaced.iter().filter(|range| range.is_proven);
         let proven = proven.map(|range| (range.topic.clone(), range.partition)).collect();
-        let mut rewind = Self { proven, ..Self::default() };
+        let mut facts = Facts { proven, ..Facts::default() };
         if !starts.is_empty()
-            && let Err(failure) = rewind.add_all(admin, starts).await
+            && let Err(failure) = facts.add_groups(admin, starts).await
         {
-            rewind.warnings.push(unchecked_warning(failure, starts));
+            facts.failure = Some(failure.into_text());
+        }
+        Self::decide(&facts, starts)
+    }
+
+    fn decide(facts: &Facts, starts: &Offsets) -> Self {
+        let mut rewind = Self::default();
+        let mut unmoved: BTreeMap<(&str, bool), Offsets> = BTreeMap::new();
+        for position in &facts.positions {
+            let Position { group, at, committed, high_watermark, reader, is_active } = position;
+            let Some(&start) = starts.get(at) else { continue };
+            let is_proven = facts.proven.contains(at);
+            // An estimate may cover deleted records, whose epochs a save lacks.
+            let goes_back_itself = *reader == Reader::SavedQueue && is_proven;
+            let needs_move = start < *committed && !goes_back_itself;
+            // A member may have read more than it has committed.
+            let has_later_records = start < *high_watermark || *high_watermark == Offset::NONE;
+            let may_be_ahead = *is_active && *reader == Reader::Group && has_later_records;
+            if needs_move && is_proven && !*is_active {
+                rewind.moves.push(MovedOffset {
+                    group: group.clone(),
+                    topic: at.0.clone(),
+                    partition: at.1.get(),
+                    before: committed.get(),
+                    after: start.get(),
+                });
+            } else if needs_move || may_be_ahead {
+                unmoved.entry((group.as_str(), is_proven)).or_default().insert(at.clone(), start);
+            }
+        }
+        for ((group, is_proven), offsets) in unmoved {
+            let code = if is_proven { codes::ACTIVE_GROUP } else { codes::ESTIMATED_START };
+            rewind.verdict.add(about_group(code, group, &offsets));
+        }
+        if let Some(cause) = &facts.failure {
+            let unchecked = about_group(codes::UNCHECKED_GROUPS, "GROUP", starts);
+            rewind.verdict.add(unchecked.with("cause", cause));
         }
         rewind
     }
 
-    /// Adds the groups that can be described, and then fails if there may be others.
-    async fn add_all(&mut self, admin: &Admin, starts: &Offsets) -> Result<(), Failure> {
-        let listing = admin.list_groups(&[]).await?;
-        let mut reason = listing.missing.first().map(|shard| shard.error.message.clone());
-        let names: Vec<_> = listing.groups.into_iter().map(|listed| listed.group).collect();
-        for chunk in names.chunks(GROUPS_AT_ONCE) {
-            for details in admin.describe_groups_and_queues(chunk).await? {
-                match &details.group.error {
-                    Some(error) if error.code != ErrorCode::UnknownGroup => {
-                        reason = Some(error.message.clone());
-                    }
-                    _ => self.add(&details, starts),
-                }
-            }
-        }
-        reason.map_or(Ok(()), |reason| Err(Failure::failed(reason)))
-    }
-
-    fn add(&mut self, details: &GroupDetails, starts: &Offsets) {
-        let group = &details.group;
-        let is_queue = details.queue.is_some();
-        let is_active = !group.members.is_empty();
-        let mut unmoved: BTreeMap<&str, Offsets> = BTreeMap::new();
-        for topic in &group.offsets {
-            for entry in &topic.partitions {
-                let at = (topic.name.clone(), entry.partition);
-                let Some(&start) = starts.get(&at) else { continue };
-                let is_proven = self.proven.contains(&at);
-                // A queue compares the epochs in its save. It has no save after a reset, and an
-                // estimate may cover deleted records, whose epochs the save lacks.
-                let has_save = is_queue && entry.leader_epoch != LeaderEpoch::UNCHECKED;
-                let goes_back_itself = has_save && is_proven;
-                let needs_move = start < entry.committed && !goes_back_itself;
-                // A member may have read more than it has committed.
-                let end = entry.high_watermark;
-                let may_be_ahead = is_active && !is_queue && (start < end || end == Offset::NONE);
-                if needs_move && is_proven && !is_active {
-                    self.moves.push(MovedOffset {
-                        group: group.group.clone(),
-                        topic: topic.name.clone(),
-                        partition: entry.partition.get(),
-                        before: entry.committed.get(),
-                        after: start.get(),
-                    });
-                } else if needs_move || may_be_ahead {
-                    let reason = if is_proven { ACTIVE } else { ESTIMATED };
-                    unmoved.entry(reason).or_default().insert(at, start);
-                }
-            }
-        }
-        for (reason, offsets) in unmoved {
-            self.warnings.push(unmoved_warning(&group.group, reason, &offsets));
-        }
-    }
-
-    /// Returns the completed moves, and adds warnings for the other moves.
+    /// Returns the completed moves, and adds findings for the other moves.
     pub(super) async fn execute(&mut self, admin: &Admin) -> Vec<MovedOffset> {
         let mut by_group: BTreeMap<String, Vec<MovedOffset>> = BTreeMap::new();
         for planned in &self.moves {
@@ -143,7 +197,7 @@ impl Rewind {
                 offsets.insert(at, Offset::new(entry.after));
             }
             if let Err(failure) = groups::commit(admin, &group, &offsets).await {
-                self.warnings.push(unmoved_warning(&group, &failure.into_text(), &offsets));
+                self.verdict.add(failed_move(&group, &offsets, failure));
             } else {
                 moved.extend(entries);
             }
@@ -161,30 +215,65 @@ pub(super) fn interrupted(failure: Failure, moved: &[MovedOffset]) -> Failure {
     failure.map_text(|text| format!("{text}\n  hint: repeat the attach; it has moved back {named}"))
 }
 
-fn unmoved_warning(group: &str, reason: &str, starts: &Offsets) -> String {
+fn failed_move(group: &str, starts: &Offsets, failure: Failure) -> Finding {
+    about_group(codes::FAILED_MOVE, group, starts).with("cause", failure.into_text())
+}
+
+/// A finding whose remedy resets the group to `starts`.
+fn about_group(code: &'static Code, group: &str, starts: &Offsets) -> Finding {
     let group = values::printable(&values::shell_word(group));
-    format!("group {group} is not moved back: {reason}. {}", remedy(&group, starts))
-}
-
-fn unchecked_warning(failure: Failure, starts: &Offsets) -> String {
-    let reason = failure.into_text();
-    format!("not all groups could be checked: {reason}. {}", remedy("GROUP", starts))
-}
-
-fn remedy(group: &str, starts: &Offsets) -> String {
     let resets = values::names(starts.iter().map(|((topic, index), start)| {
         format!(
             "`thalweg group reset {group} --topic {topic}:{index} --to-offset {start} --execute`"
         )
     }));
-    format!(
-        "A group that has read replaced records skips the new records; in that case, stop its members, and run {resets}"
-    )
+    Finding::new(code, Subject::Group(group)).with("resets", resets)
 }
 
 #[cfg(test)]
 mod tests {
+    use thalweg_verdicts::table::attach;
+
     use super::*;
+
+    fn at() -> (String, PartitionIndex) {
+        ("t".to_owned(), PartitionIndex::new(0))
+    }
+
+    fn starts() -> Offsets {
+        Offsets::from([(at(), Offset::new(2))])
+    }
+
+    /// Decides for one reader of a partition whose records are replaced from offset 2 to 4.
+    fn decide(reader: Reader, committed: i64, is_active: bool, is_proven: bool) -> Rewind {
+        let position = Position {
+            group: "g".to_owned(),
+            at: at(),
+            committed: Offset::new(committed),
+            high_watermark: Offset::new(5),
+            reader,
+            is_active,
+        };
+        let proven = is_proven.then(at).into_iter().collect();
+        Rewind::decide(&Facts { positions: vec![position], failure: None, proven }, &starts())
+    }
+
+    #[test]
+    fn only_idle_readers_move_and_only_to_proven_offsets() {
+        for (reader, committed, is_active, is_proven, moves, code) in [
+            (Reader::Group, 2, false, true, 0, None),
+            (Reader::Group, 3, false, true, 1, None),
+            (Reader::Group, 2, true, true, 0, Some(attach::ACTIVE_GROUP)),
+            (Reader::Group, 3, false, false, 0, Some(attach::ESTIMATED_START)),
+            (Reader::UnsavedQueue, 3, false, true, 1, None),
+            (Reader::SavedQueue, 3, true, true, 0, None),
+            (Reader::SavedQueue, 3, false, false, 0, Some(attach::ESTIMATED_START)),
+        ] {
+            let rewind = decide(reader, committed, is_active, is_proven);
+            assert_eq!(rewind.moves.len(), moves);
+            assert_eq!(rewind.verdict.codes(), Vec::from_iter(code));
+        }
+    }
 
     #[test]
     fn failures_name_the_moved_and_the_unmoved_offsets() {
@@ -199,8 +288,13 @@ mod tests {
         let text = interrupted(failure(), &vec![moved; 12]).into_text();
         assert!(text.contains("loading"), "{text}");
         assert!(text.ends_with("g in t:0 from 5 to 2, 2 more"), "{text}");
-        let starts = Offsets::from([(("t".to_owned(), PartitionIndex::new(0)), Offset::new(2))]);
-        let text = unchecked_warning(failure(), &starts);
+        let unmoved = failed_move("g", &starts(), failure());
+        assert_eq!(unmoved.code, attach::FAILED_MOVE);
+        assert!(unmoved.message().ends_with("reset g --topic t:0 --to-offset 2 --execute`"));
+        let facts = Facts { failure: Some("loading".to_owned()), ..Facts::default() };
+        let verdict = Rewind::decide(&facts, &starts()).verdict;
+        assert_eq!(verdict.codes(), [attach::UNCHECKED_GROUPS]);
+        let text = verdict.findings()[0].message();
         assert!(text.ends_with("reset GROUP --topic t:0 --to-offset 2 --execute`"), "{text}");
     }
 }

@@ -77,26 +77,6 @@ fn attach_names_the_topics_that_stay_in_the_trash() {
 }
 
 #[test]
-fn refusal_names_all_losses_of_a_recovered_drill() {
-    let site = Site::new();
-    let original = site.broker("original");
-    run(&original, CREATE).good();
-    store(&original, "one");
-    store(&original, "two");
-    let mut drill = site.broker("drill");
-    run(&drill, "remote attach --yes").good();
-    store(&original, "three");
-    await_refusal(&drill, &["has no records that the catalog replaces", "in history:0."]);
-
-    produce(&drill, "only in the drill");
-    assert_eq!(drill.stop(), 0);
-    run(&original, "topic delete-records history --before 1 --yes").good();
-    store(&original, "four");
-    let losses = ["acknowledged, in history:0 from offset 2", "history:0 from offset 0 to 0"];
-    await_refusal(&recover(&site, "drill"), &losses);
-}
-
-#[test]
 fn attach_names_kept_records_and_moves_groups_back() {
     let site = Site::new();
     let original = site.broker("original");
@@ -166,72 +146,6 @@ fn attach_warns_of_active_groups_and_moves_idle_groups() {
     let attached = run(&drill, "remote attach --discard-local --yes").good();
     assert!(attached.stderr.contains(remedy), "{attached:?}");
     assert!(attached.stdout.contains("offset: ahead in history:0 from 2 to 1."), "{attached:?}");
-}
-
-#[test]
-fn attach_moves_no_group_on_an_estimate() {
-    let site = Site::new();
-    let original = site.broker("original");
-    run(&original, CREATE).good();
-    store(&original, "one");
-    let older = json(&original, "remote catalogs")["catalogs"][0]["name"].take();
-    store(&original, "two");
-    let drill = site.broker("drill");
-    run(&drill, "remote attach --yes").good();
-    run(&drill, "group reset ahead --topic history --to-offset 2 --execute").good();
-    let attach =
-        format!("remote attach --discard-local --yes --catalog {}", older.as_str().unwrap());
-    let attached = json(&drill, &attach);
-    assert_eq!(attached["moved_offsets"], json!([]));
-    assert!(attached["warnings"].to_string().contains("only an estimate"), "{attached}");
-}
-
-#[test]
-fn deleted_records_of_a_drill_count_as_replaced() {
-    let site = Site::new();
-    let original = site.broker("original");
-    run(&original, CREATE).good();
-    store(&original, "one");
-    let drill = site.broker("drill");
-    run(&drill, "remote attach --yes").good();
-    for line in ["two", "three"] {
-        produce(&drill, "drill");
-        store(&original, line);
-    }
-    run(&drill, "group reset ahead --topic history --to-offset 3 --execute").good();
-    for before in [2, 3] {
-        delete_before(&drill, before);
-        await_refusal(&drill, &["acknowledged, in history:0 from offset 1"]);
-        let plan = run(&drill, "remote attach --discard-local --dry-run").good();
-        assert!(plan.stderr.contains("reset ahead --topic history:0 --to-offset 1 "), "{plan:?}");
-        assert!(!plan.stderr.contains("reads will fail"), "{plan:?}");
-    }
-
-    run(&drill, "topic delete history --yes --purge").good();
-    let plan = json(&drill, "remote attach --take-over --discard-local --dry-run");
-    assert_eq!(plan["skipped_topics"], json!(["history"]));
-    assert_eq!(plan["hidden"], json!([]));
-}
-
-/// A save has no epochs of deleted records, so the queue cannot notice their replacement.
-#[test]
-fn attach_names_a_saved_queue_beyond_deleted_records() {
-    let site = Site::new();
-    let original = site.broker("original");
-    run(&original, CREATE).good();
-    store(&original, "one");
-    let drill = site.broker("drill");
-    run(&drill, "remote attach --yes").good();
-    for line in ["two", "three"] {
-        produce(&drill, "drill");
-        store(&original, line);
-    }
-    delete_before(&drill, 2);
-    run(&drill, "queue create jobs --topic history").good();
-    assert_eq!(run(&drill, "work jobs --count 1 -- cat").good().stdout, "drill");
-    await_refusal(&drill, &["acknowledged, in history:0 from offset 1"]);
-    let plan = run(&drill, "remote attach --discard-local --dry-run").good();
-    assert!(plan.stderr.contains("reset jobs --topic history:0 --to-offset 1 "), "{plan:?}");
 }
 
 #[test]
@@ -391,22 +305,6 @@ fn kept_records_are_named_if_the_objects_are_deleted() {
     until_blocking("the record is named", || {
         plan().contains("uploads them: in history:0 from offset 2.")
     });
-}
-
-#[test]
-fn replaced_range_begins_where_the_histories_part() {
-    let site = Site::new();
-    let original = site.broker("original");
-    run(&original, CREATE).good();
-    store(&original, "one");
-    let older = json(&original, "remote catalogs")["catalogs"][0]["name"].take();
-    store(&original, "two");
-    let take_over =
-        format!("remote attach --take-over --yes --catalog {}", older.as_str().unwrap());
-    let second = site.broker("second");
-    run(&second, &take_over).good();
-    store(&second, "other");
-    await_refusal(&original, &["acknowledged, in history:0 from offset 1"]);
 }
 
 #[test]

@@ -240,8 +240,9 @@ fn attach_finds_damage_beyond_the_time_of_one_request() {
     // Each object takes at least two requests, so the search outlasts the timeout on any machine.
     site.bucket.mock().set_delay(Duration::from_millis(750));
     let log = site.path("attach.log");
-    let mut command =
-        restored.command(&["remote", "attach", "--take-over", "--yes", "--timeout", "45s"]);
+    // Accepting other losses does not cut the search short.
+    let words = ["remote", "attach", "--discard-local", "--dry-run", "--timeout", "45s"];
+    let mut command = restored.command(&words);
     let mut attach = Process::spawn(command.stderr(std::fs::File::create(&log).unwrap())).unwrap();
     let await_text = |text: &str| {
         until_blocking(text, || {
@@ -256,7 +257,8 @@ fn attach_finds_damage_beyond_the_time_of_one_request() {
     await_text("last copy");
     await_text("events:0 from offset 30 to 30");
     until_blocking("the attach ends", || attach.try_wait().unwrap().is_some());
-    assert_eq!(attach.wait().unwrap().code(), Some(1));
+    assert_eq!(attach.wait().unwrap().code(), Some(0));
+    run(&restored, TAKE_OVER).failed(1, &["last copy", "events:0 from offset 30 to 30"]);
 }
 
 #[test]
