@@ -1,36 +1,41 @@
-//! Runs the two passes of a rescue over the partitions of a topic.
-//!
-//! A first pass only counts, and feeds a [`Survey`]. The second pass ends at the same offsets. For
-//! `_schemas` it stores only the progress, after the registry has imported the late versions.
+//! Runs the stages of a rescue: its checks, the survey, the verdict, and the second pass, which
+//! ends at the same offsets as the survey.
 
-use std::collections::BTreeMap;
-use std::ops::Range;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::atomic::AtomicU64;
 
 use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, Compression, DescribedTopic, Offset, Record, TransactionalProducer};
-use thalweg_operations::migration::{Change, MigrationState, STATE_TOPIC};
-use thalweg_operations::schemas::{SchemaRescue, is_registry_topic};
+use thalweg_client::{Admin, Compression, DescribedTopic, Offset, TransactionalProducer};
+use thalweg_operations::clock::wall_clock;
+use thalweg_operations::schemas::{SchemaLog, SchemaRescue, is_registry_topic};
 use thalweg_operations::{Failure, FailureKind};
-use thalweg_protocol::batch::Batch;
+use thalweg_protocol::PartitionIndex;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
-use thalweg_protocol::{ProducerId, TopicId};
+use thalweg_verdicts::Ruling;
 
+use super::appender::Appender;
+use super::course::{Bounds, Course};
+use super::facts::{Aftermath, Facts, Target};
+use super::key_encodings::KeyEncodings;
 use super::new_keys::NewKeys;
-use super::returned::ReturnSearch;
-use super::sending::{ProducerOptions, TRANSACTION_BYTES, Volume, open_producer, send};
+use super::readers::{Readers, Readership};
+use super::schemas::{UsedSchemas, import_command};
+use super::selection::Selection;
+use super::sending::{ProducerOptions, open_producer};
 use super::survey::Survey;
-use super::transactions::{Beginnings, Transactions, aborted_here, measure, read_transactions};
+use super::verdict::{judge, judge_aftermath};
 use crate::audit::{find_hidden, refresh_findings, target_readers};
-use crate::compare::{Cursor, Logs, Place};
+use crate::compare::{Logs, Place};
 use crate::inventory::{Action, Inventory, MIRRORS_TARGET, of_source};
-use crate::plan::Side;
+use crate::patience::patiently;
 use crate::promotions::PromotedTopic;
-use crate::settings::has_policy;
+use crate::settings::{has_policy, setting};
 use crate::source::{Boundary, Source, Topic};
-use crate::verify::{find_divergence, read_schemas, require_copies, uncompared};
+use crate::verify::read_schemas;
+
+const FORCED: &[&str] = &["--force"];
 
 const GOING_BACK: &str = "has MirrorMaker's copies in the source, because the way back has begun; \
     a rescue would repeat them";
@@ -41,7 +46,7 @@ const FOREIGN_REGISTRY: &str = "belongs to another registry, whose versions a re
 #[derive(Clone, Debug)]
 pub struct RescueOptions {
     pub is_dry_run: bool,
-    /// Whether to go on despite the hazards that the first pass finds.
+    /// Whether to go on despite the findings that refuse without `--force`.
     pub is_forced: bool,
     /// By partition, the source's offset below which the records count as handled.
     pub skips: BTreeMap<usize, Offset>,
@@ -69,28 +74,11 @@ struct Rescue<'a> {
     admin: &'a Admin,
     source: &'a Source,
     topic: &'a Topic,
-    promoted: PromotedTopic,
-    is_compacted: bool,
-    logs: Logs<'a>,
-    /// Only in the first pass, and not for `_schemas`.
-    survey: Option<Survey>,
-    /// The survey after the first pass, which still takes the encodings of new keys.
-    finished_survey: Option<Box<Survey>>,
-    returns: ReturnSearch<'a>,
-    /// The offset at which the first pass has ended, by partition.
-    ends: BTreeMap<usize, Offset>,
-    /// The ends of a compacted topic here before the first pass has compared it, by partition.
-    compared_ends: BTreeMap<usize, Offset>,
-    /// Of the current partition, in the second pass.
-    new_keys: NewKeys,
-    /// `None` in the first pass.
-    producer: Option<TransactionalProducer>,
-    options: ProducerOptions,
-    /// The offset from which the source has replaced copied records, in the current partition.
-    divergence: Option<Offset>,
+    /// The progress before this rescue.
+    promoted: &'a PromotedTopic,
+    ours: DescribedTopic,
     skips: BTreeMap<usize, Offset>,
-    /// The first pass's hazards, besides those of the survey.
-    doubts: Vec<String>,
+    logs: Logs<'a>,
 }
 
 /// Passes the plan to `confirm` before it appends anything, except in a dry run.
@@ -111,10 +99,9 @@ async fn rescue_topic(
     RescueOptions { is_dry_run, is_forced, skips }: RescueOptions,
     confirm: &mut dyn FnMut(&Rescued) -> Result<(), Failure>,
 ) -> Result<Rescued, Failure> {
-    let options = ProducerOptions::new(Compression::None, 0);
     let mut producer = None;
     if !is_dry_run {
-        producer = Some(open_producer(admin, name, options).await?);
+        producer = Some(open_producer(admin, name, first_options()).await?);
     }
     let mut inventory = Inventory::take(admin, source).await?;
     inventory.state.require_readable()?;
@@ -126,7 +113,7 @@ async fn rescue_topic(
         return Err(conflict(GOING_BACK));
     }
     let promoted = inventory.promoted.get(name).filter(|_| inventory.has_promoted_topic(name));
-    let promoted = promoted.ok_or_else(|| conflict(unpromoted(&inventory, name)))?.clone();
+    let promoted = promoted.ok_or_else(|| conflict(unpromoted(&inventory, name)))?;
     let topic = inventory.sources.get(name).ok_or_else(|| conflict("is not in the source"))?;
     let ours = admin.describe_topic_metadata(name).await?;
     if ours.partitions.len() < topic.partitions.len() {
@@ -138,41 +125,59 @@ async fn rescue_topic(
         return Err(conflict(FOREIGN_REGISTRY));
     }
     let read_bytes = AtomicU64::new(0);
-    let mut rescue = Rescue {
-        admin,
-        source,
-        topic,
-        promoted,
-        is_compacted: has_policy(&ours, "compact"),
-        logs: Logs::new(admin, source, &read_bytes),
-        survey: None,
-        finished_survey: None,
-        returns: ReturnSearch::new(admin, &inventory, &ours),
-        ends: BTreeMap::new(),
-        compared_ends: BTreeMap::new(),
-        new_keys: NewKeys::default(),
-        producer: None,
-        options,
-        divergence: None,
-        skips,
-        doubts: Vec::new(),
-    };
-    let id = ours.id;
-    let (mut planned, schemas) =
-        Box::pin(rescue.plan(&inventory, ours, is_dry_run || is_forced)).await?;
-    if is_dry_run {
-        return Ok(planned);
-    }
+    let logs = Logs::new(admin, source, &read_bytes);
+    let mut rescue = Rescue { admin, source, topic, promoted, ours, skips, logs };
+    rescue.check_request(&inventory)?;
+    let (facts, encodings) = Box::pin(rescue.collect_facts(&inventory)).await?;
+    let given_options: &[&str] = if is_dry_run || is_forced { FORCED } else { &[] };
+    let warnings = warnings_or_refusal(name, judge(&facts).rule(given_options))?;
+    let courses = facts.partitions.iter().map(|found| (found.partition, &found.course));
+    let partitions = courses.filter_map(|(partition, course)| range_of(partition, course));
+    let planned = Rescued { topic: name.to_owned(), partitions: partitions.collect(), warnings };
+    let Some(producer) = producer else { return Ok(planned) };
     confirm(&planned)?;
-    if let Some(schemas) = &schemas {
-        Box::pin(schemas.write(admin)).await?;
+    let aftermath = Box::pin(rescue.act(&facts, encodings, producer)).await?;
+    Ok(report(planned, &aftermath))
+}
+
+/// The options of the producer until the rescue has seen its records.
+fn first_options() -> ProducerOptions {
+    ProducerOptions::new(Compression::None, 0)
+}
+
+fn warnings_or_refusal(topic: &str, ruling: Ruling) -> Result<Vec<String>, Failure> {
+    let Ruling { refusals, warnings } = ruling;
+    if refusals.is_empty() {
+        return Ok(warnings);
     }
-    let mut rescued = Box::pin(rescue.execute(id, producer)).await?;
-    rescued.warnings.retain(|warning| !planned.warnings.contains(warning));
-    planned.warnings.append(&mut rescued.warnings);
-    let refreshed = refresh_findings(admin, source).await;
-    planned.warnings.extend(refreshed.err().map(Failure::into_text));
-    Ok(Rescued { warnings: planned.warnings, ..rescued })
+    let text = format!(
+        "topic {topic} is not rescued:\n  {}\n  hint: --force accepts this; --skip-to \
+         PARTITION/OFFSET leaves out the records that are processed, or that you have copied with \
+         `thalweg consume` and `produce`",
+        [refusals, warnings].concat().join("\n  ")
+    );
+    Err(Failure::new(FailureKind::Conflict, text))
+}
+
+fn range_of(partition: PartitionIndex, course: &Course) -> Option<RescuedRange> {
+    course.taken_offsets().map(|offsets| RescuedRange {
+        partition: partition.get(),
+        start: offsets.start.get(),
+        end: offsets.end.get(),
+        records: course.taken,
+    })
+}
+
+/// The result of a rescue. Its warnings begin with those of the plan.
+fn report(planned: Rescued, aftermath: &Aftermath) -> Rescued {
+    let Rescued { topic, warnings, .. } = planned;
+    // The records are appended, so nothing is left to refuse.
+    let mut later = judge_aftermath(&topic, aftermath).rule(FORCED).warnings;
+    let known: HashSet<&String> = warnings.iter().collect();
+    later.retain(|warning| !known.contains(warning));
+    let courses = aftermath.courses.iter();
+    let partitions = courses.filter_map(|(partition, course)| range_of(*partition, course));
+    Rescued { topic, partitions: partitions.collect(), warnings: [warnings, later].concat() }
 }
 
 /// The cause for which a topic that is not promoted is refused, with the next step.
@@ -187,106 +192,6 @@ fn unpromoted(inventory: &Inventory, name: &str) -> &'static str {
 }
 
 impl Rescue<'_> {
-    /// Runs the first pass. Accepted hazards become warnings.
-    async fn plan(
-        &mut self,
-        inventory: &Inventory,
-        ours: DescribedTopic,
-        accepts_hazards: bool,
-    ) -> Result<(Rescued, Option<SchemaRescue>), Failure> {
-        self.check_request(inventory)?;
-        let id = ours.id;
-        if ours.name != SCHEMAS_TOPIC {
-            let survey =
-                Box::pin(Survey::begin(&mut self.logs, self.source, inventory, ours)).await;
-            self.survey = Some(survey);
-        }
-        let mut planned = Box::pin(self.pass(id)).await?;
-        let replacement = inventory.replacement(&planned.topic);
-        let replacement = replacement.filter(|_| !planned.partitions.is_empty());
-        let mut hazards: Vec<_> = replacement.map(str::to_owned).into_iter().collect();
-        hazards.append(&mut self.doubts);
-        hazards.extend(Box::pin(find_hidden(self.admin, self.source)).await?);
-        let mut schemas = None;
-        if let Some(mut survey) = self.survey.take() {
-            for (index, mut place) in Place::all(self.topic, id).enumerate() {
-                let start = self.promoted.copied.get(index);
-                Box::pin(survey.read_own_keys(&mut self.logs, &mut place, start)).await?;
-            }
-            survey.finish(inventory, self.topic.partitions.len());
-            hazards.append(&mut survey.hazards);
-            planned.warnings.append(&mut survey.warnings);
-            self.finished_survey = Some(Box::new(survey));
-        } else if let Some(range) = planned.partitions.first() {
-            let [there, here] = Box::pin(read_schemas(&mut self.logs, inventory)).await?;
-            let mut import = SchemaRescue::plan(&there, here, Offset::new(range.start));
-            hazards.append(&mut import.conflicts);
-            planned.warnings.append(&mut import.additions);
-            let limit =
-                "only new versions are taken; repeat the source's late deletions and settings here";
-            planned.warnings.push(limit.to_owned());
-            schemas = Some(import);
-        }
-        let is_refused = !accepts_hazards && !hazards.is_empty();
-        hazards.append(&mut planned.warnings);
-        if is_refused {
-            let text = format!(
-                "topic {} is not rescued:\n  {}\n  hint: --force accepts this; --skip-to \
-                 PARTITION/OFFSET leaves out the records that are processed, or that you have \
-                 copied with `thalweg consume` and `produce`",
-                planned.topic,
-                hazards.join("\n  ")
-            );
-            return Err(Failure::new(FailureKind::Conflict, text));
-        }
-        Ok((Rescued { warnings: hazards, ..planned }, schemas))
-    }
-
-    /// Runs the second pass. A key in another encoding may lie in any partition, so the encodings
-    /// are compared before and after the pass, instead of in each transaction.
-    async fn execute(
-        &mut self,
-        id: TopicId,
-        producer: Option<TransactionalProducer>,
-    ) -> Result<Rescued, Failure> {
-        if let Some(mixture) = Box::pin(self.find_new_mixture(id)).await? {
-            let text = format!(
-                "topic {} is not rescued: since the comparison, its keys have got several \
-                 encodings: {mixture}\n  hint: stop the topic's producers, and repeat the rescue",
-                self.topic.name
-            );
-            return Err(Failure::new(FailureKind::Conflict, text));
-        }
-        self.producer = producer;
-        let mut rescued = Box::pin(self.pass(id)).await?;
-        match Box::pin(self.find_new_mixture(id)).await {
-            Ok(None) => {}
-            Ok(Some(mixture)) => rescued.warnings.push(format!(
-                "deleted or replaced values may have come back, because the keys have got several \
-                 encodings during the rescue: {mixture}; check the keys that were written meanwhile"
-            )),
-            Err(failure) => rescued.warnings.push(format!(
-                "not compared: the encodings of the keys written during the rescue: {}",
-                failure.into_text()
-            )),
-        }
-        Ok(rescued)
-    }
-
-    /// The names of the keys' encodings, if the records since the first pass have mixed them.
-    async fn find_new_mixture(&mut self, id: TopicId) -> Result<Option<String>, Failure> {
-        let Some(survey) = &mut self.finished_survey else { return Ok(None) };
-        if survey.encodings.mixture().is_some() {
-            // The user has accepted this hazard with `--force`.
-            return Ok(None);
-        }
-        for (index, mut place) in Place::all(self.topic, id).enumerate() {
-            let Some(&start) = self.compared_ends.get(&index) else { continue };
-            Box::pin(survey.read_own_keys(&mut self.logs, &mut place, start)).await?;
-        }
-        Ok(survey.encodings.mixture())
-    }
-
     /// Refuses the requests that no option can force.
     fn check_request(&self, inventory: &Inventory) -> Result<(), Failure> {
         let Topic { name, partitions, .. } = self.topic;
@@ -302,296 +207,168 @@ impl Rescue<'_> {
         }
     }
 
-    /// The offset below which no record is appended. The stored progress passes those records, too.
-    fn skipped_end(&self, index: usize, place: &Place, end: Offset) -> Result<Offset, Failure> {
-        let offset = self.skips.get(&index).copied().unwrap_or(Offset::ZERO);
-        if offset <= end {
-            return Ok(offset);
-        }
-        Err(Failure::failed(format!(
-            "{place}: --skip-to names offset {offset}, but the source's committed records end at {end}"
-        )))
+    fn places(&self) -> Vec<Place> {
+        Place::all(self.topic, self.ours.id).collect()
     }
 
-    /// Returns the warning about the `skipped` records. The first pass also checks their readers.
-    async fn note_skip(
+    /// Runs the first pass. Also returns the encodings that must stay unmixed until the end.
+    async fn collect_facts(
         &mut self,
+        inventory: &Inventory,
+    ) -> Result<(Facts, Option<KeyEncodings>), Failure> {
+        let name = self.topic.name.as_str();
+        let mut survey = Box::pin(self.begin_survey(inventory)).await?;
+        for (index, mut place) in self.places().into_iter().enumerate() {
+            let bounds = self.bounds(index, &place, None).await?;
+            Box::pin(survey.read_partition(&mut self.logs, &mut place, bounds)).await?;
+        }
+        let places = self.places();
+        let (mut facts, encodings) = Box::pin(survey.finish(&mut self.logs, name, places)).await?;
+        facts.other_topic = inventory.replacement(name);
+        facts.hidden = Box::pin(find_hidden(self.admin, self.source)).await?;
+        let taken = facts.partitions.iter().find_map(|found| found.course.taken_offsets());
+        if let Some(offsets) = taken.filter(|_| name == SCHEMAS_TOPIC) {
+            let [there, here] = Box::pin(read_schemas(&mut self.logs, inventory)).await?;
+            facts.import = Some(SchemaRescue::plan(&there, here, offsets.start));
+        }
+        Ok((facts, encodings))
+    }
+
+    /// Reads the readers and the schemas, against which the survey holds each late record.
+    async fn begin_survey(&mut self, inventory: &Inventory) -> Result<Survey, Failure> {
+        let name = self.topic.name.as_str();
+        let source = self.source;
+        let mut theirs = Ok(Vec::new());
+        let mut schemas = Ok([SchemaLog::default(), SchemaLog::default()]);
+        if name != SCHEMAS_TOPIC {
+            theirs = patiently(async || Readership::find_all(source, name).await).await;
+            schemas = Box::pin(read_schemas(&mut self.logs, inventory)).await;
+        }
+        let mut ours = Vec::new();
+        if !self.skips.is_empty() {
+            ours = Box::pin(target_readers(self.admin, name)).await?;
+        }
+        let readers = Readers::new(theirs.map_err(Failure::into_text), ours);
+        let target = target_of(&self.ours, self.topic);
+        let encodings =
+            schemas.as_ref().map(|both| KeyEncodings::new(both, name)).unwrap_or_default();
+        let schemas = UsedSchemas::new(
+            schemas.map_err(Failure::into_text),
+            name,
+            target.is_compacted,
+            inventory.sources.contains_key(SCHEMAS_TOPIC),
+            import_command(&inventory.action(SCHEMAS_TOPIC)),
+        );
+        let has_mirror_maker =
+            inventory.sources.keys().any(|topic| topic.starts_with("mm2-offsets."));
+        Ok(Survey::new(target, has_mirror_maker, readers, schemas, encodings))
+    }
+
+    /// The bounds of a pass. It ends at the source's last stable offset, or at `end_max`.
+    async fn bounds(
+        &self,
+        index: usize,
         place: &Place,
-        skipped: Range<Offset>,
-    ) -> Result<String, Failure> {
-        if let Some(survey) = &mut self.survey {
-            let ours = Box::pin(target_readers(self.admin, &self.topic.name)).await?;
-            survey.judge_skip(place, &skipped, ours);
-        }
-        Ok(format!("{place}: no rescue will take the records below {}", skipped.end))
-    }
-
-    /// In the first pass, compares the source's `late` records with those of the promoted topic.
-    async fn compare_late(
-        &mut self,
-        index: usize,
-        place: &mut Place,
-        late: Range<Offset>,
-    ) -> Result<(), Failure> {
-        let Some(survey) = &mut self.survey else { return Ok(()) };
-        let copied_end = self.promoted.copied.get(index);
-        Box::pin(survey.end_partition(&mut self.logs, place, late.clone(), copied_end)).await?;
-        let skipped_end = self.skipped_end(index, place, late.end)?;
-        let taken = late.start.max(skipped_end)..late.end;
-        match Box::pin(self.returns.hazard(&mut self.logs, place, taken)).await {
-            Ok(hazard) => self.doubts.extend(hazard),
-            Err(failure) if failure.kind().is_retriable() => return Err(failure),
-            Err(failure) => self.doubts.push(uncompared(place, failure)),
-        }
-        Ok(())
-    }
-
-    async fn pass(&mut self, ours: TopicId) -> Result<Rescued, Failure> {
-        let topic = self.topic;
-        let mut rescued = Rescued { topic: topic.name.clone(), ..Rescued::default() };
-        for (index, place) in Place::all(topic, ours).enumerate() {
-            if let Some(end) = self.compared_ends.get(&index) {
-                self.new_keys = NewKeys::since(*end);
-            } else if self.is_compacted {
-                let end = self.logs.end(Side::Mirror, &place).await?;
-                self.compared_ends.insert(index, end);
-            }
-            Box::pin(self.partition(index, place, &mut rescued)).await?;
-        }
-        Ok(rescued)
-    }
-
-    /// Rescues one partition, up to the source's last stable offset.
-    async fn partition(
-        &mut self,
-        index: usize,
-        mut place: Place,
-        rescued: &mut Rescued,
-    ) -> Result<(), Failure> {
-        let start = self.find_start(index, &mut place, rescued).await?;
+        end_max: Option<Offset>,
+    ) -> Result<Bounds, Failure> {
         let asked = [(place.name.clone(), place.at.partition)];
         let stable = self.source.offsets(&asked, Boundary::LastStable).await.remove(0);
-        let end = stable.map_err(|error| of_source(&error))?;
-        let end = end.min(*self.ends.entry(index).or_insert(end));
-        let high_watermark = self.logs.end(Side::Source, &place).await?;
+        let stable = stable.map_err(|error| of_source(&error))?;
+        let end = end_max.map_or(stable, |end_max| stable.min(end_max));
         let log_end =
             self.source.leaders_ends(&asked).await.remove(0).map_err(|error| of_source(&error))?;
-        if end < log_end {
-            rescued.warnings.push(format!(
-                "{place}: the source's records from offset {end} on are new, or not committed yet; repeat the rescue later"
-            ));
+        let skipped_end = self.skips.get(&index).copied().unwrap_or(Offset::ZERO);
+        if skipped_end > end {
+            return Err(Failure::failed(format!(
+                "{place}: --skip-to names offset {skipped_end}, but the source's committed records \
+                 end at {end}"
+            )));
         }
-        let skipped_end = self.skipped_end(index, &place, end)?;
-        if end <= start {
-            return Ok(());
-        }
-        let Transactions { markers, mut spanning } =
-            read_transactions(&mut self.logs, &mut place, start..high_watermark).await?;
-        // An earlier rescue has already appended the beginnings of these transactions.
-        if start > self.promoted.copied.in_source(self.topic, index) {
-            spanning.clear();
-        }
-        let log_start = self.logs.start(Side::Source, &place).await?;
-        let starts =
-            aborted_here(&mut self.logs, &mut place, log_start..start, &mut spanning).await?;
-        let first = starts.values().copied().min().unwrap_or(start);
-        let mut beginnings =
-            self.beginnings(&mut place, starts, first.max(log_start)..start).await?;
-        rescued.warnings.extend(beginnings.warnings(&place));
-        let mut cursor = Cursor::new(Side::Source, start, end);
-        let mut deleted_end = log_start;
-        let mut records = 0;
-        let mut position = first;
-        while position < end {
-            let (mut batches, next) = self.next_batches(&mut place, &mut cursor).await?;
-            batches.retain(|batch| markers.is_committed(&batch.header));
-            if cursor.start > start {
-                deleted_end = deleted_end.max(cursor.start);
-            }
-            // The log start may lie inside a batch.
-            let offsets = position.max(deleted_end).max(skipped_end)..next;
-            records += self.append(index, &mut place, &mut beginnings, &batches, offsets).await?;
-            position = next;
-        }
-        self.compare_late(index, &mut place, start.max(deleted_end)..end).await?;
-        if skipped_end > first {
-            rescued.warnings.push(self.note_skip(&place, first..skipped_end).await?);
-        }
-        if beginnings.cursor.start > first {
-            deleted_end = deleted_end.max(beginnings.cursor.start);
-        }
-        let last = deleted_end.plus(-1);
-        let deleted = format!("{place}: the source has deleted records up to offset {last}");
-        if deleted_end > first {
-            rescued.warnings.push(deleted);
-        } else if deleted_end > Offset::ZERO && !spanning.is_empty() {
-            rescued.warnings.push(format!("{deleted}, so a transaction may lack its beginning"));
-        }
-        if log_start.max(skipped_end) < end {
-            rescued.partitions.push(RescuedRange {
-                partition: place.at.partition.get(),
-                start: first.max(log_start).max(skipped_end).get(),
-                end: end.get(),
-                records,
-            });
-        }
-        Ok(())
+        Ok(Bounds {
+            copied_end: self.promoted.copied.in_source(self.topic, index),
+            copied_end_here: self.promoted.copied.get(index),
+            handled_end: self.promoted.left_from(self.topic, index),
+            skipped_end,
+            end,
+            log_end,
+        })
     }
 
-    /// Reads the `copied` parts of the transactions with these `starts`.
-    async fn beginnings(
+    /// Runs the second pass. A key in another encoding may lie in any partition, so the encodings
+    /// are compared before and after the pass, instead of in each transaction.
+    async fn act(
         &mut self,
-        place: &mut Place,
-        starts: BTreeMap<ProducerId, Offset>,
-        copied: Range<Offset>,
-    ) -> Result<Beginnings, Failure> {
-        let mut beginnings = measure(&mut self.logs, place, starts, copied).await?;
-        if self.is_compacted {
-            Box::pin(beginnings.find_superseded(&mut self.logs, place)).await?;
+        facts: &Facts,
+        mut encodings: Option<KeyEncodings>,
+        producer: TransactionalProducer,
+    ) -> Result<Aftermath, Failure> {
+        let Self { admin, source, topic, .. } = *self;
+        if let Some(import) = &facts.import {
+            Box::pin(import.write(admin)).await?;
         }
-        Ok(beginnings)
+        if let Some(mixture) = Box::pin(self.find_new_mixture(facts, encodings.as_mut())).await? {
+            let text = format!(
+                "topic {} is not rescued: since the comparison, its keys have got several \
+                 encodings: {mixture}\n  hint: stop the topic's producers, and repeat the rescue",
+                topic.name
+            );
+            return Err(Failure::new(FailureKind::Conflict, text));
+        }
+        let promoted = self.promoted.clone();
+        let options = first_options();
+        let mut appender = Appender { admin, source, topic, promoted, producer, options };
+        let is_compacted = facts.target.is_compacted;
+        let mut courses = Vec::new();
+        let partitions = self.places().into_iter().zip(&facts.partitions);
+        for (index, (mut place, found)) in partitions.enumerate() {
+            let bounds = self.bounds(index, &place, Some(found.course.bounds.end)).await?;
+            let logs = &mut self.logs;
+            let selection =
+                Box::pin(Selection::open(logs, &mut place, bounds, is_compacted)).await?;
+            let new_keys = NewKeys::since(found.compared_end);
+            let course =
+                Box::pin(appender.append_partition(logs, &mut place, selection, new_keys)).await?;
+            courses.push((found.partition, course));
+        }
+        let mixed_encodings = Box::pin(self.find_new_mixture(facts, encodings.as_mut())).await;
+        let status_refreshed = Box::pin(refresh_findings(admin, source)).await;
+        Ok(Aftermath {
+            courses,
+            mixed_encodings: mixed_encodings.map_err(Failure::into_text),
+            status_refreshed: status_refreshed.map_err(Failure::into_text),
+        })
     }
 
-    /// The offset from which only the source has the records of a partition.
-    async fn find_start(
+    /// The names of the keys' encodings, if the records since the first pass have mixed them.
+    async fn find_new_mixture(
         &mut self,
-        index: usize,
-        place: &mut Place,
-        rescued: &mut Rescued,
-    ) -> Result<Offset, Failure> {
-        self.divergence = None;
-        let start = self.promoted.left_from(self.topic, index);
-        if start > self.promoted.copied.in_source(self.topic, index) {
-            return Ok(start);
+        facts: &Facts,
+        encodings: Option<&mut KeyEncodings>,
+    ) -> Result<Option<String>, Failure> {
+        let Some(encodings) = encodings else { return Ok(None) };
+        for (mut place, found) in self.places().into_iter().zip(&facts.partitions) {
+            let Some(start) = found.compared_end else { continue };
+            Box::pin(encodings.read_own_keys(&mut self.logs, &mut place, start)).await?;
         }
-        let notes = if self.producer.is_none() { &mut self.doubts } else { &mut rescued.warnings };
-        match Box::pin(find_divergence(&mut self.logs, place, start)).await {
-            Ok(divergence) => self.divergence = divergence,
-            Err(failure) if failure.kind().is_retriable() => return Err(failure),
-            Err(failure) => notes.push(uncompared(place, failure)),
-        }
-        let Some(offset) = self.divergence else { return Ok(start) };
-        notes.push(format!(
-            "{place}: the logs differ from offset {offset} on, so the rescue begins there; \
-             records that were committed in both histories arrive twice"
-        ));
-        if offset <= self.logs.start(Side::Mirror, place).await? {
-            let checked = Box::pin(require_copies(&self.logs, place, offset)).await;
-            notes.extend(checked.err().map(|failure| uncompared(place, failure)));
-        }
-        Ok(offset)
+        Ok(encodings.mixture())
     }
+}
 
-    /// Takes the codec of the largest record, which may fit into the topic only if compressed,
-    /// and a timeout that suffices for all batches.
-    async fn adapt_producer(
-        &mut self,
-        mut volume: Volume,
-        batches: &[Batch],
-    ) -> Result<(), Failure> {
-        if self.producer.is_none() {
-            return Ok(());
-        }
-        for batch in batches {
-            volume.include(batch);
-        }
-        let Volume { codec, bytes, .. } = volume;
-        let options = ProducerOptions::new(codec.unwrap_or(self.options.compression), bytes);
-        if options == self.options {
-            return Ok(());
-        }
-        let name = &self.topic.name;
-        self.producer = Some(open_producer(self.admin, name, options).await?);
-        self.options = options;
-        // Another rescue may have made progress before the new producer has fenced it.
-        let state = MigrationState::read(self.admin).await?;
-        let stored: Option<PromotedTopic> = state.get(self.source.cluster_id(), name);
-        if stored.as_ref() == Some(&self.promoted) {
-            return Ok(());
-        }
-        let text = format!("another command has worked on topic {name}; repeat the rescue");
-        Err(Failure::new(FailureKind::Conflict, text))
+fn target_of(ours: &DescribedTopic, theirs: &Topic) -> Target {
+    let keeps_times =
+        setting(ours, "message.timestamp.type").is_none_or(|kind| kind != "LogAppendTime");
+    let retention_ms = retention(ours, "retention.ms").filter(|_| keeps_times);
+    let retention_bytes = retention(ours, "retention.bytes");
+    Target {
+        is_compacted: has_policy(ours, "compact"),
+        retention_bytes: retention_bytes.and_then(|bytes| usize::try_from(bytes).ok()),
+        expiry_ms: retention_ms.map_or(0, |ms| wall_clock().get() - ms),
+        has_more_partitions: ours.partitions.len() > theirs.partitions.len(),
     }
+}
 
-    /// The batches for one transaction, and the offset after them.
-    async fn next_batches(
-        &mut self,
-        place: &mut Place,
-        cursor: &mut Cursor,
-    ) -> Result<(Vec<Batch>, Offset), Failure> {
-        let mut batches = Vec::new();
-        let mut bytes = 0;
-        while let Some(batch) = self.logs.next(place, cursor).await? {
-            let next = batch.header.next_offset();
-            bytes += batch.bytes().len();
-            if let Some(survey) = &mut self.survey {
-                survey.count_stored(&batch);
-            }
-            batches.push(batch);
-            if bytes >= TRANSACTION_BYTES {
-                return Ok((batches, next.min(cursor.end)));
-            }
-        }
-        Ok((batches, cursor.end))
-    }
-
-    /// Appends the records in `offsets`, and returns their number. The first call uses up the
-    /// `beginnings`.
-    async fn append(
-        &mut self,
-        index: usize,
-        place: &mut Place,
-        beginnings: &mut Beginnings,
-        batches: &[Batch],
-        offsets: Range<Offset>,
-    ) -> Result<u64, Failure> {
-        self.adapt_producer(std::mem::take(&mut beginnings.volume), batches).await?;
-        let new_keys = &mut self.new_keys;
-        Box::pin(new_keys.catch_up(&mut self.logs, place)).await?;
-        let mut transaction = match &mut self.producer {
-            Some(producer) => Some(producer.begin().await?),
-            None => None,
-        };
-        let topic = &self.topic.name;
-        let superseded = &beginnings.superseded;
-        let mut count = 0;
-        while let Some(batch) = self.logs.next(place, &mut beginnings.cursor).await? {
-            if beginnings.contains(&batch.header) {
-                let kept = offsets.start.max(beginnings.cursor.start)..offsets.end;
-                if let Some(survey) = &mut self.survey {
-                    survey.feed(place, &batch, &kept, superseded)?;
-                }
-                count +=
-                    send(transaction.as_mut(), topic, index, &batch, &kept, superseded, new_keys)
-                        .await?;
-            }
-        }
-        for batch in batches {
-            if let Some(survey) = &mut self.survey {
-                survey.feed(place, batch, &offsets, superseded)?;
-            }
-            count +=
-                send(transaction.as_mut(), topic, index, batch, &offsets, superseded, new_keys)
-                    .await?;
-        }
-        let Some(mut transaction) = transaction else { return Ok(count) };
-        // Readers of the state topic wait from its record until the commit, so keep that short.
-        transaction.flush().await?;
-        let checked = Box::pin(new_keys.check(&mut self.logs, place)).await;
-        if let Err(failure) = checked {
-            // Even after a failed abort, the transaction has no effect.
-            _ = transaction.abort().await;
-            return Err(failure);
-        }
-        if let Some(offset) = self.divergence {
-            self.promoted.note_divergence(index, offset);
-        }
-        self.promoted.note_rescued(self.topic, index, offsets.end);
-        let change = Change::set(self.source.cluster_id(), &self.topic.name, &self.promoted);
-        let (key, value) = change.encode();
-        let value = value.unwrap_or_default();
-        transaction.send(Record::to(STATE_TOPIC).partition(0).key(&key).value(&value)).await?;
-        transaction.commit().await?;
-        Ok(count)
-    }
+/// `None` if this limit deletes nothing.
+fn retention(topic: &DescribedTopic, key: &str) -> Option<i64> {
+    let limit: i64 = setting(topic, key)?.parse().ok()?;
+    (limit >= 0 && has_policy(topic, "delete")).then_some(limit)
 }

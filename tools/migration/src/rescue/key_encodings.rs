@@ -4,8 +4,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use thalweg_operations::schemas::{SchemaLog, SchemaMismatch};
+use thalweg_operations::Failure;
+use thalweg_operations::schemas::{SchemaLog, SchemaMismatch, schema_labels};
 use thalweg_operations::values::names;
+use thalweg_protocol::Offset;
+
+use crate::compare::{Cursor, Logs, Place, Side, records_of};
 
 const NUMBER_BYTES: usize = 8;
 const UUID_BYTES: usize = 16;
@@ -61,14 +65,24 @@ impl KeyEncodings {
         (all.len() > 1).then(|| names(all.iter().map(|encoding| self.name(encoding))))
     }
 
-    pub(super) fn hazard(&self) -> Option<String> {
-        self.mixture().map(|mixture| {
-            format!(
-                "deleted or replaced values may come back, because the late keys and the keys \
-                 written here have several encodings: {mixture}; instead, publish the wanted \
-                 records with this cluster's encoding"
-            )
-        })
+    /// Takes the keys that were written here from `start` on, including those of open transactions.
+    pub(super) async fn read_own_keys(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+        start: Offset,
+    ) -> Result<(), Failure> {
+        let mut cursor = Cursor::new(Side::Mirror, start, logs.end(Side::Mirror, place).await?);
+        while let Some(batch) = logs.next(place, &mut cursor).await? {
+            if batch.header.attributes.is_control() {
+                continue;
+            }
+            for record in records_of(&batch)? {
+                let record = record.borrow();
+                self.note(record.key, schema_labels(&record)[0]);
+            }
+        }
+        Ok(())
     }
 
     fn name(&self, encoding: &Encoding) -> String {
@@ -88,7 +102,7 @@ mod tests {
 
     #[test]
     fn keys_of_eight_bytes_differ_only_by_registered_ids() {
-        let is_hazard = |ids: [u8; 2]| {
+        let is_mixed = |ids: [u8; 2]| {
             let mut encodings = KeyEncodings::default();
             for id in 1..=4_u8 {
                 let schema = SchemaMismatch {
@@ -103,9 +117,9 @@ mod tests {
                 let key = [0, 0, 0, 0, id, 7, 7, 7];
                 encodings.note(Some(key.as_slice()), key.get(..5));
             }
-            encodings.hazard().is_some()
+            encodings.mixture().is_some()
         };
-        assert_eq!([[1, 2], [3, 4], [1, 9]].map(is_hazard), [true; 3]);
-        assert_eq!([[1, 1], [8, 9], [3, 9]].map(is_hazard), [false; 3]);
+        assert_eq!([[1, 2], [3, 4], [1, 9]].map(is_mixed), [true; 3]);
+        assert_eq!([[1, 1], [8, 9], [3, 9]].map(is_mixed), [false; 3]);
     }
 }

@@ -13,11 +13,9 @@ use thalweg_operations::{Failure, FailureKind};
 use thalweg_protocol::ProducerId;
 
 use super::late_records::show_key;
-use crate::compare::{CommittedBatches, Cursor, KEYS_MAX, Logs, Place, hash};
-use crate::plan::Side;
+use crate::compare::{CommittedRecords, Cursor, KEYS_MAX, Logs, Place, Side, hash};
 
 /// The keys that others have written to one partition since the comparison.
-#[derive(Default)]
 pub(super) struct NewKeys {
     /// The first unread offset. `None` if no key needs protection.
     position: Option<Offset>,
@@ -30,8 +28,14 @@ pub(super) struct NewKeys {
 }
 
 impl NewKeys {
-    pub(super) fn since(compared_end: Offset) -> Self {
-        Self { position: Some(compared_end), ..Self::default() }
+    /// Without the end of a comparison, protects no key.
+    pub(super) fn since(compared_end: Option<Offset>) -> Self {
+        Self {
+            position: compared_end,
+            written: HashMap::new(),
+            conflicts: BTreeMap::new(),
+            last_sent: None,
+        }
     }
 
     /// Reads to the end of the log, between two transactions of the rescue.
@@ -49,7 +53,7 @@ impl NewKeys {
 
     /// Returns whether the rescue may write this key, and notes the conflict otherwise.
     pub(super) fn admit(&mut self, key: Option<&[u8]>) -> bool {
-        let Some(offset) = self.written.get(&hash(&key)) else { return true };
+        let Some(offset) = key.and_then(|key| self.written.get(&hash(key))) else { return true };
         self.conflicts.insert(*offset, show_key(key));
         false
     }
@@ -93,16 +97,13 @@ impl NewKeys {
         own: Option<ProducerId>,
     ) -> Result<(), Failure> {
         let Some(start) = self.position else { return Ok(()) };
-        let mut batches = CommittedBatches::new(Side::Mirror, start..end);
-        while let Some(batch) = batches.next(logs, place).await? {
-            let records = batch.records().map_err(Failure::from_error)?;
-            for record in &records {
-                let record = record.map_err(Failure::from_error)?;
-                if own == Some(batch.header.producer) {
-                    self.admit(record.key);
-                } else {
-                    self.written.insert(hash(&record.key), record.offset);
-                }
+        let mut ours = CommittedRecords::new(Side::Mirror, start..end);
+        while let Some(written) = ours.next(logs, place).await? {
+            let key = written.record.key.as_deref();
+            if own == Some(written.header.producer) {
+                self.admit(key);
+            } else if let Some(key) = key {
+                self.written.insert(hash(key), written.record.offset);
             }
             if self.written.len() > KEYS_MAX {
                 return Err(stopped(place, "too many keys were written here since its comparison"));
@@ -149,7 +150,7 @@ mod tests {
         let application = client.producer().build().await.unwrap();
         let mut producer = client.producer().transactional("rescue").await.unwrap();
         let mut transaction = producer.begin().await.unwrap();
-        let mut keys = NewKeys::since(Offset::ZERO);
+        let mut keys = NewKeys::since(Some(Offset::ZERO));
         for (written, rescued) in [("a", "b"), ("b", "a")] {
             let receipt = application.send(Record::to("orders").key(written)).await.unwrap();
             receipt.await.unwrap();

@@ -5,55 +5,36 @@ use std::ops::Range;
 
 use thalweg_client::{Offset, PartitionIndex};
 use thalweg_operations::Failure;
-use thalweg_operations::values::count;
+use thalweg_protocol::batch::Record;
 use thalweg_queues::UnfinishedJobs;
 
+use super::facts::{Delivery, Tally};
 use crate::audit::reach;
-use crate::compare::Place;
 use crate::inventory::{of_source, source_groups};
 use crate::source::{GroupKind, Source};
 
 /// A group or queue of the source in one partition.
-struct Readership {
-    name: String,
-    is_queue: bool,
-    partition: PartitionIndex,
-    unfinished: UnfinishedJobs,
-    /// The first and the last of its unfinished records that the rescue leaves out.
-    missed: Option<(Offset, Offset)>,
+pub(super) struct Readership {
+    pub(super) name: String,
+    pub(super) is_queue: bool,
+    pub(super) partition: PartitionIndex,
+    pub(super) unfinished: UnfinishedJobs,
     /// The offset from which it has got no record.
-    end: Offset,
+    pub(super) end: Offset,
 }
 
-/// The late records that a group or queue has got.
-#[derive(Default)]
-struct Delivered {
-    records: u64,
-    last_offsets: BTreeMap<PartitionIndex, Offset>,
-}
-
-#[derive(Default)]
-pub(super) struct Readers {
-    theirs: Vec<Readership>,
-    /// By whether it is a queue, and by name, the late records that a reader has got.
-    delivered: BTreeMap<(bool, String), Delivered>,
-    /// By partition, the offset of the last committed record that is left out.
-    last_skipped: BTreeMap<PartitionIndex, Offset>,
-}
-
-impl Readers {
-    pub(super) async fn find(source: &Source, topic: &str) -> Result<Self, Failure> {
+impl Readership {
+    pub(super) async fn find_all(source: &Source, topic: &str) -> Result<Vec<Self>, Failure> {
         let groups = source_groups(source).await.map_err(|error| of_source(&error))?;
         let mut readers = Vec::new();
         for (group, read) in groups.iter().zip(source.group_offsets(&groups).await) {
             let read = read.map_err(|error| of_source(&error))?;
             let is_queue = group.kind == GroupKind::Share;
-            let reader = |partition, unfinished, end| Readership {
+            let reader = |partition, unfinished, end| Self {
                 name: group.name.clone(),
                 is_queue,
                 partition,
                 unfinished,
-                missed: None,
                 end,
             };
             for stored in read.offsets.iter().filter(|it| it.topic == topic) {
@@ -71,76 +52,108 @@ impl Readers {
                 readers.push(reader(*partition, unfinished, Offset::new(i64::MAX)));
             }
         }
-        Ok(Self { theirs: readers, ..Self::default() })
+        Ok(readers)
+    }
+}
+
+struct Reader {
+    readership: Readership,
+    /// Its unfinished records that the rescue leaves out.
+    missed: Tally,
+    /// The records that it has got, and that the rescue would append.
+    delivered: Tally,
+}
+
+pub(super) struct Readers {
+    /// The readers in the source, or the reason why they are unknown.
+    theirs: Result<Vec<Reader>, String>,
+    /// The names of the readers of the promoted topic. Only a skip needs them.
+    ours: Vec<String>,
+    /// By partition, the offset of the last committed record that is left out.
+    last_skipped: BTreeMap<PartitionIndex, Offset>,
+}
+
+impl Readers {
+    pub(super) fn new(theirs: Result<Vec<Readership>, String>, ours: Vec<String>) -> Self {
+        let reader = |readership| Reader {
+            readership,
+            missed: Tally::default(),
+            delivered: Tally::default(),
+        };
+        let theirs = theirs.map(|all| all.into_iter().map(reader).collect());
+        Self { theirs, ours, last_skipped: BTreeMap::new() }
     }
 
-    pub(super) fn note_skipped(&mut self, place: &Place, offset: Offset, key: Option<&[u8]>) {
-        self.last_skipped.insert(place.at.partition, offset);
-        for reader in &mut self.theirs {
-            if reader.partition == place.at.partition && reader.unfinished.contains(offset, key) {
-                let first = reader.missed.map_or(offset, |(first, _)| first);
-                reader.missed = Some((first, offset));
+    fn of_partition(&mut self, partition: PartitionIndex) -> impl Iterator<Item = &mut Reader> {
+        let all = self.theirs.iter_mut().flatten();
+        all.filter(move |reader| reader.readership.partition == partition)
+    }
+
+    /// Takes records that the rescue leaves out, in the order of their offsets.
+    pub(super) fn note_skipped(&mut self, partition: PartitionIndex, skipped: &[Record]) {
+        let Some(last) = skipped.last() else { return };
+        self.last_skipped.insert(partition, last.offset);
+        for reader in self.of_partition(partition) {
+            for record in skipped {
+                if reader.readership.unfinished.contains(record.offset, record.key.as_deref()) {
+                    reader.missed.add(1, record.offset..record.offset.next());
+                }
             }
         }
     }
 
-    /// Takes the ascending offsets of records that the rescue would append.
-    pub(super) fn note_taken(&mut self, place: &Place, taken: &[Offset]) {
-        for reader in self.theirs.iter().filter(|reader| reader.partition == place.at.partition) {
-            if let got @ 1.. = taken.partition_point(|offset| *offset < reader.end) {
-                let key = (reader.is_queue, reader.name.clone());
-                let delivered = self.delivered.entry(key).or_default();
-                delivered.records += got as u64;
-                delivered.last_offsets.insert(reader.partition, taken[got - 1]);
+    /// Takes records that the rescue would append, in the order of their offsets.
+    pub(super) fn note_taken(&mut self, partition: PartitionIndex, taken: &[Record]) {
+        for reader in self.of_partition(partition) {
+            let end = reader.readership.end;
+            if let got @ 1.. = taken.partition_point(|record| record.offset < end) {
+                reader.delivered.add(got as u64, taken[0].offset..taken[got - 1].offset.next());
             }
         }
     }
 
-    /// Names the readers that have not finished the `skipped` records, once all batches are fed.
-    /// `ours` are the readers of the promoted topic.
-    pub(super) fn judge_skip(
+    /// By reader, its unfinished offsets among the `skipped` offsets, once all records of the
+    /// partition are noted. A reader without an offset in the source has finished none.
+    pub(super) fn unfinished(
         &self,
-        place: &Place,
-        skipped: &Range<Offset>,
-        ours: Vec<String>,
-        hazards: &mut Vec<String>,
-    ) {
-        let partition = place.at.partition;
-        let last = self.last_skipped.get(&partition).copied();
-        let Some(last) = last.filter(|last| skipped.contains(last)) else { return };
-        let all: BTreeSet<String> =
-            self.theirs.iter().map(|it| it.name.clone()).chain(ours).collect();
-        for name in all {
-            let reader = self
-                .theirs
-                .iter()
-                .find(|reader| reader.name == name && reader.partition == partition);
-            let missed = reader.map_or(Some((skipped.start, last)), |reader| reader.missed);
-            let Some((first, last)) = missed else { continue };
-            let first = first.max(skipped.start);
-            if first <= last {
-                hazards.push(format!(
-                    "{place}: group or queue {name} has not finished all skipped records from \
-                     offset {first} to {last}, and would never get them here; finish them in the \
-                     source, or copy them"
-                ));
+        partition: PartitionIndex,
+        skipped: Range<Offset>,
+    ) -> BTreeMap<String, Range<Offset>> {
+        let mut unfinished = BTreeMap::new();
+        let last = self.last_skipped.get(&partition).filter(|last| skipped.contains(*last));
+        let Some(last) = last else { return unfinished };
+        let theirs = self.theirs.as_deref().unwrap_or_default();
+        let names: BTreeSet<&String> =
+            theirs.iter().map(|reader| &reader.readership.name).chain(&self.ours).collect();
+        for name in names {
+            let reader = theirs.iter().find(|reader| {
+                reader.readership.name == *name && reader.readership.partition == partition
+            });
+            let missed =
+                reader.map_or(skipped.start..last.next(), |reader| reader.missed.offsets.clone());
+            let missed = missed.start.max(skipped.start)..missed.end;
+            if !missed.is_empty() {
+                unfinished.insert(name.clone(), missed);
             }
         }
+        unfinished
     }
 
-    pub(super) fn judge(&self, hazards: &mut Vec<String>) {
-        for ((is_queue, name), Delivered { records, last_offsets }) in &self.delivered {
-            let kind = if *is_queue { "queue" } else { "group" };
-            let offsets: Vec<_> = last_offsets
-                .iter()
-                .map(|(partition, offset)| format!("offset {offset} of partition {partition}"))
-                .collect();
-            hazards.push(format!(
-                "{kind} {name} has processed up to {} of this rescue in the source, and would \
-                 repeat that here; it has got none of them after {}",
-                count(*records, "record"),
-                offsets.join(", ")
-            ));
+    /// The readers that have got records of the rescue: first the groups, each kind by name.
+    pub(super) fn into_deliveries(self) -> Result<Vec<Delivery>, String> {
+        let mut deliveries = BTreeMap::new();
+        for Reader { readership, delivered, .. } in self.theirs? {
+            let Readership { name, is_queue, partition, .. } = readership;
+            if delivered.count > 0 {
+                let delivery = deliveries.entry((is_queue, name.clone())).or_insert(Delivery {
+                    reader: name,
+                    is_queue,
+                    records: BTreeMap::new(),
+                });
+                let records = delivery.records.entry(partition).or_default();
+                records.add(delivered.count, delivered.offsets);
+            }
         }
+        Ok(deliveries.into_values().collect())
     }
 }

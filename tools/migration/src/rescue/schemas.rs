@@ -2,14 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use thalweg_client::DescribedTopic;
 use thalweg_operations::schemas::{SchemaLog, SchemaMismatch, schema_labels};
-use thalweg_operations::values::names;
 use thalweg_protocol::batch::RecordRef;
-use thalweg_protocol::native::SCHEMAS_TOPIC;
 
-use crate::inventory::{Action, Inventory};
-use crate::settings::has_policy;
+use super::facts::{Mismatches, SchemaFacts};
+use crate::inventory::Action;
 
 pub(super) struct UsedSchemas {
     /// By label, or the reason for which the schemas are not compared.
@@ -22,25 +19,34 @@ pub(super) struct UsedSchemas {
     superseded: BTreeMap<Vec<u8>, String>,
     /// The names among those that late keys have.
     superseded_used: BTreeSet<String>,
-    labelled: u64,
+    has_labels: bool,
+    is_listed: bool,
+    command: &'static str,
 }
 
 impl UsedSchemas {
-    pub(super) fn new(schemas: Result<[SchemaLog; 2], String>, ours: &DescribedTopic) -> Self {
+    /// `schemas` are those of the source and of the target. See [`SchemaFacts`] for `is_listed` and
+    /// `command`.
+    pub(super) fn new(
+        schemas: Result<[SchemaLog; 2], String>,
+        topic: &str,
+        is_compacted: bool,
+        is_listed: bool,
+        command: &'static str,
+    ) -> Self {
         let superseded = match &schemas {
-            Ok([there, here]) if has_policy(ours, "compact") => {
-                there.superseded_keys(here, &ours.name)
-            }
+            Ok([there, here]) if is_compacted => there.superseded_keys(here, topic),
             _ => BTreeMap::new(),
         };
-        let mismatches = schemas.map(|[there, here]| there.mismatches(&here, &ours.name));
         Self {
-            mismatches,
+            mismatches: schemas.map(|[there, here]| there.mismatches(&here, topic)),
             labels: BTreeSet::new(),
             doubtful: BTreeSet::new(),
             superseded,
             superseded_used: BTreeSet::new(),
-            labelled: 0,
+            has_labels: false,
+            is_listed,
+            command,
         }
     }
 
@@ -50,7 +56,7 @@ impl UsedSchemas {
         self.superseded_used.extend(in_key.and_then(|label| self.superseded.get(label)).cloned());
         for (label, bytes) in labels.into_iter().zip([record.key, record.value]) {
             let Some(label) = label else { continue };
-            self.labelled += 1;
+            self.has_labels = true;
             let mismatch = self.mismatches.as_ref().ok().and_then(|all| all.get(label));
             let Some(mismatch) = mismatch else { continue };
             let may_be_number = bytes
@@ -64,59 +70,29 @@ impl UsedSchemas {
         }
     }
 
-    pub(super) fn judge(
-        &self,
-        inventory: &Inventory,
-        hazards: &mut Vec<String>,
-        warnings: &mut Vec<String>,
-    ) {
-        if self.labelled == 0 {
-            return;
-        }
-        if !inventory.sources.contains_key(SCHEMAS_TOPIC) {
-            warnings.push(format!(
-                "records seem to have schema ids, but the source lists no {SCHEMAS_TOPIC}; if the \
-                 clusters use different registries, run `thalweg schema import` first"
-            ));
-        }
-        let all = match &self.mismatches {
-            Ok(all) => all,
-            Err(cause) => return hazards.push(format!("not compared: the schemas: {cause}")),
-        };
-        let [taken, missing] = [true, false].map(|is_taken| {
-            let used = self.labels.iter().filter_map(|label| all.get(label));
-            names(used.filter(|it| it.is_taken == is_taken).map(|it| it.name.clone()))
+    /// `None` if no record has a schema id.
+    pub(super) fn into_facts(self) -> Option<SchemaFacts> {
+        let Self { mismatches, labels, doubtful, superseded_used, .. } = self;
+        let mismatches = mismatches.map(|all| {
+            let [taken, missing] = [true, false].map(|is_taken| {
+                let used = labels.iter().filter_map(|label| all.get(label));
+                let alike = used.filter(|schema| schema.is_taken == is_taken);
+                alike.map(|schema| schema.name.clone()).collect::<Vec<_>>()
+            });
+            let doubtful = doubtful.into_iter().collect();
+            let superseded = superseded_used.into_iter().collect();
+            Mismatches { taken, missing, doubtful, superseded }
         });
-        if !taken.is_empty() {
-            hazards.push(format!(
-                "records would be misread, because their ids have other schemas here: {taken}; \
-                 instead, register their schemas here, and publish their JSON with those"
-            ));
-        }
-        let remedy = match inventory.action(SCHEMAS_TOPIC) {
-            Action::Promoted => "migrate rescue _schemas",
-            Action::Create | Action::Follow(_) => "migrate --once --topic _schemas",
-            Action::Leave(_) => "schema import",
-        };
-        if !self.superseded_used.is_empty() {
-            hazards.push(format!(
-                "deleted or replaced values would come back, because producers here write keys with \
-                 other schema ids than {}; instead, publish their JSON with this cluster's key schema",
-                names(self.superseded_used.iter().cloned())
-            ));
-        }
-        if !self.doubtful.is_empty() {
-            warnings.push(format!(
-                "keys or values of 8 bytes are taken for numbers; if they have the schemas with {}, \
-                 run `thalweg {remedy}`, too",
-                names(self.doubtful.iter().cloned())
-            ));
-        }
-        if !missing.is_empty() {
-            hazards.push(format!(
-                "records would be undecodable, because their schemas are missing here: {missing}; \
-                 run `thalweg {remedy}` first"
-            ));
-        }
+        let facts = SchemaFacts { is_listed: self.is_listed, command: self.command, mismatches };
+        self.has_labels.then_some(facts)
+    }
+}
+
+/// The command that brings the source's schemas here, given the copier's action for `_schemas`.
+pub(super) const fn import_command(action: &Action) -> &'static str {
+    match action {
+        Action::Promoted => "migrate rescue _schemas",
+        Action::Create | Action::Follow(_) => "migrate --once --topic _schemas",
+        Action::Leave(_) => "schema import",
     }
 }

@@ -1,19 +1,14 @@
 //! Sends the source's records to the promoted topic, with a producer that suits their sizes.
 
-use std::collections::BTreeSet;
-use std::ops::Range;
 use std::time::Duration;
 
-use thalweg_client::{
-    Admin, Client, Compression, Offset, Record, Transaction, TransactionalProducer,
-};
+use thalweg_client::{Admin, Client, Compression, Record, Transaction, TransactionalProducer};
 use thalweg_operations::Failure;
 use thalweg_operations::queues::RESCUED_HEADER;
-use thalweg_protocol::batch::Batch;
-use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_protocol::batch::{Batch, Record as StoredRecord};
 
 use super::new_keys::NewKeys;
-use crate::mirrors::partition;
+use crate::compare::Place;
 
 /// A transaction takes batches until they have this size.
 pub(super) const TRANSACTION_BYTES: usize = 4 << 20;
@@ -86,34 +81,23 @@ fn largest_record_bytes(batch: &Batch) -> usize {
     bytes_max
 }
 
-/// Sends the batch's records in `offsets` that are not `superseded`, and returns their number.
-/// Without a transaction, and in `_schemas`, only counts them.
+/// Sends the source's records to their partition, except those that `new_keys` does not admit.
 pub(super) async fn send(
-    mut transaction: Option<&mut Transaction<'_>>,
-    topic: &str,
-    index: usize,
-    batch: &Batch,
-    offsets: &Range<Offset>,
-    superseded: &BTreeSet<Offset>,
+    transaction: &mut Transaction<'_>,
+    place: &Place,
+    records: &[StoredRecord],
     new_keys: &mut NewKeys,
-) -> Result<u64, Failure> {
-    let mut count = 0;
-    let records = batch.records().map_err(Failure::from_error)?;
-    for theirs in &records {
-        let theirs = theirs.map_err(Failure::from_error)?;
-        if !offsets.contains(&theirs.offset) || superseded.contains(&theirs.offset) {
-            continue;
-        }
-        count += 1;
-        let Some(transaction) = transaction.as_mut().filter(|_| topic != SCHEMAS_TOPIC) else {
-            continue;
-        };
+) -> Result<(), Failure> {
+    for theirs in records {
+        let theirs = theirs.borrow();
         if !new_keys.admit(theirs.key) {
             continue;
         }
         let headers: Vec<_> =
             theirs.headers.into_iter().map(|header| (header.key_text(), header.value)).collect();
-        let mut record = Record::to(topic).partition(partition(index)).timestamp(theirs.timestamp);
+        let mut record = Record::to(place.name.as_str())
+            .partition(place.at.partition)
+            .timestamp(theirs.timestamp);
         if let Some(key) = theirs.key {
             record = record.key(key);
         }
@@ -131,7 +115,7 @@ pub(super) async fn send(
         }
         new_keys.note_sent(transaction.send_with_receipt(record).await?);
     }
-    Ok(count)
+    Ok(())
 }
 
 #[cfg(test)]

@@ -1,212 +1,152 @@
-//! Finds the consequences of a rescue before it appends anything. Only reads, in both clusters.
+//! The first pass of a rescue, which collects the facts about the logs. Only reads, in both
+//! clusters.
 
-use std::collections::BTreeSet;
-use std::mem;
-use std::ops::Range;
-
-use thalweg_client::{DescribedTopic, Offset};
 use thalweg_operations::Failure;
-use thalweg_operations::clock::wall_clock;
 use thalweg_operations::schemas::schema_labels;
-use thalweg_operations::values::count;
-use thalweg_protocol::batch::Batch;
+use thalweg_protocol::native::SCHEMAS_TOPIC;
 
+use super::course::{Bounds, Course};
+use super::facts::{Facts, LateFacts, PartitionFacts, TakenCounts, Target};
 use super::key_encodings::KeyEncodings;
 use super::late_records::LateRecords;
 use super::readers::Readers;
+use super::returned::ReturnSearch;
 use super::schemas::UsedSchemas;
-use crate::compare::{Cursor, Logs, Place};
-use crate::inventory::Inventory;
-use crate::patience::patiently;
-use crate::plan::Side;
-use crate::settings::{has_policy, setting};
-use crate::source::Source;
-use crate::verify::read_schemas;
+use super::selection::{SelectedBatch, Selection, as_fact};
+use crate::compare::{Logs, Place, Side};
 
 pub(super) struct Survey {
-    ours: DescribedTopic,
+    target: Target,
+    returns: ReturnSearch,
     readers: Readers,
     schemas: UsedSchemas,
-    pub(super) encodings: KeyEncodings,
-    /// Of the current partition.
-    late: LateRecords,
-    /// The time before which records have outlived the topic's retention.
-    expiry_ms: i64,
-    expired: u64,
-    keyed: u64,
-    transactional: u64,
-    pub(super) hazards: Vec<String>,
-    pub(super) warnings: Vec<String>,
+    encodings: KeyEncodings,
+    taken: TakenCounts,
+    partitions: Vec<PartitionFacts>,
 }
 
 impl Survey {
-    pub(super) async fn begin(
-        logs: &mut Logs<'_>,
-        source: &Source,
-        inventory: &Inventory,
-        ours: DescribedTopic,
+    /// `has_mirror_maker` tells whether MirrorMaker writes to the source.
+    pub(super) fn new(
+        target: Target,
+        has_mirror_maker: bool,
+        readers: Readers,
+        schemas: UsedSchemas,
+        encodings: KeyEncodings,
     ) -> Self {
-        let mut hazards = Vec::new();
-        let readers = patiently(async || Readers::find(source, &ours.name).await).await;
-        let readers = readers.unwrap_or_else(|failure| {
-            hazards.push(format!("not compared: the groups: {}", failure.into_text()));
-            Readers::default()
-        });
-        let schemas = Box::pin(read_schemas(logs, inventory)).await.map_err(Failure::into_text);
-        let encodings =
-            schemas.as_ref().map(|both| KeyEncodings::new(both, &ours.name)).unwrap_or_default();
-        let schemas = UsedSchemas::new(schemas, &ours);
-        let keeps_times =
-            setting(&ours, "message.timestamp.type").is_none_or(|kind| kind != "LogAppendTime");
-        let expiry_ms = retention(&ours, "retention.ms")
-            .filter(|_| keeps_times)
-            .map_or(0, |ms| wall_clock().get() - ms);
         Self {
-            ours,
+            target,
+            returns: ReturnSearch { has_mirror_maker, is_compacted: target.is_compacted },
             readers,
             schemas,
             encodings,
-            late: LateRecords::default(),
-            expiry_ms,
-            expired: 0,
-            keyed: 0,
-            transactional: 0,
-            hazards,
-            warnings: Vec::new(),
+            taken: TakenCounts::default(),
+            partitions: Vec::new(),
         }
     }
 
-    /// Takes each late batch, whether it is rescued or not.
-    pub(super) fn count_stored(&mut self, batch: &Batch) {
-        self.late.stored += i64::from(batch.header.record_count);
+    /// Takes the partitions in their order.
+    pub(super) async fn read_partition(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+        bounds: Bounds,
+    ) -> Result<(), Failure> {
+        let is_compacted = self.target.is_compacted;
+        // The registry imports the versions of `_schemas`, so its records are only counted.
+        let examines_records = place.name != SCHEMAS_TOPIC;
+        let compared_end =
+            if is_compacted { Some(logs.end(Side::Mirror, place).await?) } else { None };
+        let mut selection = Box::pin(Selection::open(logs, place, bounds, is_compacted)).await?;
+        let mut records = LateRecords::new();
+        let mut bytes = 0;
+        while let Some(mut part) = selection.next_part(logs, place).await? {
+            while let Some(selected) = selection.next_batch(logs, place, &mut part).await? {
+                bytes += selected.batch.bytes().len();
+                if examines_records {
+                    self.examine(place, &selected, &mut records);
+                }
+            }
+        }
+        let course = selection.finish();
+        let late = if examines_records && !course.is_empty() {
+            Some(Box::pin(self.compare(logs, place, &course, records, bytes)).await?)
+        } else {
+            None
+        };
+        let partition = place.at.partition;
+        self.partitions.push(PartitionFacts { partition, course, compared_end, late });
+        Ok(())
     }
 
-    /// Takes the batch's records that the rescue would append: in `offsets`, and not `superseded`.
-    pub(super) fn feed(
-        &mut self,
-        place: &Place,
-        batch: &Batch,
-        offsets: &Range<Offset>,
-        superseded: &BTreeSet<Offset>,
-    ) -> Result<(), Failure> {
-        let is_compacted = has_policy(&self.ours, "compact");
-        self.late.bytes += batch.bytes().len();
-        let mut taken = Vec::new();
-        let records = batch.records().map_err(Failure::from_error)?;
-        for record in &records {
-            let record = record.map_err(Failure::from_error)?;
-            if record.offset < offsets.start {
-                self.readers.note_skipped(place, record.offset, record.key);
-            }
-            if !offsets.contains(&record.offset) || superseded.contains(&record.offset) {
-                continue;
-            }
-            taken.push(record.offset);
-            self.expired += u64::from((0..self.expiry_ms).contains(&record.timestamp.get()));
-            self.keyed += u64::from(record.key.is_some());
-            self.transactional += u64::from(batch.header.attributes.is_transactional());
-            self.late.note(&record, is_compacted);
+    fn examine(&mut self, place: &Place, selected: &SelectedBatch, late: &mut LateRecords) {
+        let Target { is_compacted, expiry_ms, .. } = self.target;
+        let header = &selected.batch.header;
+        self.readers.note_skipped(place.at.partition, &selected.skipped);
+        self.readers.note_taken(place.at.partition, &selected.taken);
+        for record in &selected.taken {
+            let record = record.borrow();
+            self.taken.expired += u64::from((0..expiry_ms).contains(&record.timestamp.get()));
+            self.taken.keyed += u64::from(record.key.is_some());
+            self.taken.transactional += u64::from(header.attributes.is_transactional());
+            late.note(header, &record, is_compacted);
             if is_compacted {
                 self.encodings.note(record.key, schema_labels(&record)[0]);
             }
             self.schemas.note(&record);
         }
-        self.readers.note_taken(place, &taken);
-        Ok(())
     }
 
-    pub(super) fn judge_skip(&mut self, place: &Place, skipped: &Range<Offset>, ours: Vec<String>) {
-        self.readers.judge_skip(place, skipped, ours, &mut self.hazards);
-    }
-
-    /// Takes the keys that were written here from `start` on, once all partitions are fed. A key in
-    /// another encoding may lie in a partition without late records.
-    pub(super) async fn read_own_keys(
-        &mut self,
+    /// Compares the late records, which have this many `bytes`, with the promoted topic.
+    async fn compare(
+        &self,
         logs: &mut Logs<'_>,
         place: &mut Place,
-        start: Offset,
-    ) -> Result<(), Failure> {
-        if self.keyed == 0 || !has_policy(&self.ours, "compact") {
-            return Ok(());
-        }
-        let mut cursor = Cursor::new(Side::Mirror, start, logs.end(Side::Mirror, place).await?);
-        while let Some(batch) = logs.next(place, &mut cursor).await? {
-            if batch.header.attributes.is_control() {
-                continue;
-            }
-            let records = batch.records().map_err(Failure::from_error)?;
-            for record in &records {
-                let record = record.map_err(Failure::from_error)?;
-                self.encodings.note(record.key, schema_labels(&record)[0]);
-            }
-        }
-        Ok(())
+        course: &Course,
+        mut records: LateRecords,
+        bytes: usize,
+    ) -> Result<LateFacts, Failure> {
+        let Bounds { copied_end_here, skipped_end, .. } = course.bounds;
+        let late = course.late();
+        let keys = records.compare_keys(logs, place, copied_end_here..late.start).await?;
+        let repeated = records.find_repetitions(logs, place, copied_end_here).await?;
+        drop(records);
+        let taken = late.start.max(skipped_end)..late.end;
+        let origin = as_fact(self.returns.origin(logs, place, taken).await)?;
+        let unfinished = self.readers.unfinished(place.at.partition, course.skipped());
+        Ok(LateFacts { bytes, repeated, keys, origin, unfinished })
     }
 
-    /// Compares the late records at the source's `offsets` with the records that the promoted topic
-    /// has from `copied_end` on.
-    pub(super) async fn end_partition(
-        &mut self,
+    /// Returns the facts that the logs show, and the encodings that must stay unmixed until the
+    /// rescue ends. `places` are all partitions.
+    pub(super) async fn finish(
+        mut self,
         logs: &mut Logs<'_>,
-        place: &mut Place,
-        offsets: Range<Offset>,
-        copied_end: Offset,
-    ) -> Result<(), Failure> {
-        let mut late = mem::take(&mut self.late);
-        let is_compacted = has_policy(&self.ours, "compact");
-        if is_compacted && late.stored < offsets.end.since(offsets.start) {
-            self.hazards.push(format!(
-                "{place}: the source has compacted its late records; a key whose tombstone has \
-                 expired there keeps its value here, so compare the keys and delete it here"
-            ));
+        topic: &str,
+        places: Vec<Place>,
+    ) -> Result<(Facts, Option<KeyEncodings>), Failure> {
+        let compares_keys = self.target.is_compacted && self.taken.keyed > 0;
+        if compares_keys {
+            // A key in another encoding may lie in a partition without late records.
+            for (mut place, found) in places.into_iter().zip(&self.partitions) {
+                let start = found.course.bounds.copied_end_here;
+                Box::pin(self.encodings.read_own_keys(logs, &mut place, start)).await?;
+            }
         }
-        let limit = retention(&self.ours, "retention.bytes");
-        if limit.and_then(|it| usize::try_from(it).ok()).is_some_and(|limit| late.bytes > limit) {
-            self.hazards.push(format!(
-                "{place}: the records exceed retention.bytes, so unread records may be deleted; \
-                 raise that setting first"
-            ));
-        }
-        self.hazards.extend(late.key_hazards(logs, place, copied_end..offsets.start).await?);
-        let repetitions = Box::pin(late.find_repetitions(logs, place, copied_end)).await?;
-        // In a compacted topic, the same value changes nothing.
-        let notes = if is_compacted { &mut self.warnings } else { &mut self.hazards };
-        notes.extend(repetitions);
-        Ok(())
+        let mixed_encodings = self.encodings.mixture();
+        let unmixed = (compares_keys && mixed_encodings.is_none()).then_some(self.encodings);
+        let facts = Facts {
+            topic: topic.to_owned(),
+            target: self.target,
+            other_topic: None,
+            hidden: Vec::new(),
+            partitions: self.partitions,
+            taken: self.taken,
+            mixed_encodings,
+            deliveries: self.readers.into_deliveries(),
+            schemas: self.schemas.into_facts(),
+            import: None,
+        };
+        Ok((facts, unmixed))
     }
-
-    /// Adds the results about the whole topic, which has this many `partitions` in the source.
-    pub(super) fn finish(&mut self, inventory: &Inventory, partitions: usize) {
-        self.schemas.judge(inventory, &mut self.hazards, &mut self.warnings);
-        self.hazards.extend(self.encodings.hazard());
-        self.readers.judge(&mut self.hazards);
-        if self.expired > 0 {
-            self.hazards.push(format!(
-                "retention.ms has passed for {}, which may be deleted unread; raise that setting \
-                 first",
-                count(self.expired, "record")
-            ));
-        }
-        if self.keyed > 0 && self.ours.partitions.len() > partitions {
-            self.hazards.push(format!(
-                "the topic has more partitions here, so the keys of {} may belong to other \
-                 partitions now, where neither their order nor their compaction applies",
-                count(self.keyed, "record")
-            ));
-        }
-        if self.transactional > 0 {
-            self.warnings.push(format!(
-                "the transactions of {} become visible in parts, and without their groups' offsets; \
-                 rescue their other topics, too, unless the application has repeated them here",
-                count(self.transactional, "record")
-            ));
-        }
-    }
-}
-
-/// `None` if this limit deletes nothing.
-fn retention(topic: &DescribedTopic, key: &str) -> Option<i64> {
-    let limit: i64 = setting(topic, key)?.parse().ok()?;
-    (limit >= 0 && has_policy(topic, "delete")).then_some(limit)
 }

@@ -8,14 +8,13 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Range;
 
-use thalweg_operations::{Failure, values};
+use thalweg_operations::Failure;
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{Offset, ProducerId, Sequence};
 
 use super::sending::Volume;
-use crate::compare::{CommittedBatches, Cursor, KEYS_MAX, Logs, Markers, Place};
-use crate::plan::Side;
+use crate::compare::{CommittedRecords, Cursor, KEYS_MAX, Logs, Markers, Place, Side, records_of};
 
 /// The offsets in the first step of the backward search for the beginnings of transactions.
 const SEARCH_OFFSETS_MIN: i64 = 1_024;
@@ -27,7 +26,7 @@ pub(super) struct Beginnings {
     /// Covers the offsets that are not sent yet, up to the end of the copied records.
     pub(super) cursor: Cursor,
     pub(super) volume: Volume,
-    records: u64,
+    pub(super) records: u64,
     /// The records to leave out, because they would replace a newer value of their key.
     pub(super) superseded: BTreeSet<Offset>,
 }
@@ -42,7 +41,7 @@ impl Beginnings {
 
     /// For a compacted topic, finds the records whose key has a later, committed copy. Reads the
     /// source, because compaction may have removed that copy here. The keys beyond the limit
-    /// remain a hazard of the survey.
+    /// are left to the survey.
     pub(super) async fn find_superseded(
         &mut self,
         logs: &mut Logs<'_>,
@@ -51,46 +50,17 @@ impl Beginnings {
         if self.records == 0 {
             return Ok(());
         }
-        let copied = self.cursor.start..self.cursor.end;
-        let mut theirs = CommittedBatches::new(Side::Source, copied.clone());
+        let mut theirs = CommittedRecords::new(Side::Source, self.cursor.start..self.cursor.end);
         let mut by_key: HashMap<Vec<u8>, Vec<Offset>> = HashMap::new();
-        while let Some(batch) = theirs.next(logs, place).await? {
-            let is_beginning = self.contains(&batch.header);
-            let records = batch.records().map_err(Failure::from_error)?;
-            for record in &records {
-                let record = record.map_err(Failure::from_error)?;
-                let Some(key) = record.key.filter(|_| copied.contains(&record.offset)) else {
-                    continue;
-                };
-                if !is_beginning {
-                    self.superseded.extend(by_key.remove(key).unwrap_or_default());
-                } else if by_key.len() < KEYS_MAX {
-                    by_key.entry(key.to_vec()).or_default().push(record.offset);
-                }
+        while let Some(copied) = theirs.next(logs, place).await? {
+            let Some(key) = copied.record.key.as_deref() else { continue };
+            if !self.contains(&copied.header) {
+                self.superseded.extend(by_key.remove(key).unwrap_or_default());
+            } else if by_key.len() < KEYS_MAX {
+                by_key.entry(key.to_vec()).or_default().push(copied.record.offset);
             }
         }
         Ok(())
-    }
-
-    pub(super) fn warnings(&self, place: &Place) -> Vec<String> {
-        let mut warnings = Vec::new();
-        let superseded = self.superseded.len() as u64;
-        if superseded > 0 {
-            let records = values::count(superseded, "record");
-            warnings.push(format!(
-                "{place}: like compaction, the rescue leaves out {records} whose keys have newer \
-                 values or tombstones among the copied records"
-            ));
-        }
-        if self.records > superseded {
-            let records = values::count(self.records - superseded, "record");
-            warnings.push(format!(
-                "{place}: transactions that the failover has aborted land behind records that \
-                 follow them in the source; consumers with isolation.level=read_uncommitted, \
-                 which is Java's default, also read the aborted copies, and get {records} twice"
-            ));
-        }
-        warnings
     }
 }
 
@@ -181,10 +151,8 @@ pub(super) async fn measure(
             continue;
         }
         found.volume.include(&batch);
-        let records = batch.records().map_err(Failure::from_error)?;
-        for record in &records {
-            let offset = record.map_err(Failure::from_error)?.offset;
-            found.records += u64::from(offset >= cursor.start);
+        for record in records_of(&batch)? {
+            found.records += u64::from(record.offset >= cursor.start);
         }
     }
     Ok(found)

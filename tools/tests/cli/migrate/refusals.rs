@@ -99,16 +99,6 @@ fn other_history_is_found_without_topic_ids() {
 }
 
 #[test]
-fn rescue_names_deleted_copies_that_it_cannot_compare() {
-    let pair = with_orders();
-    pair.migrate("--once").good();
-    run(&pair.target, "migrate promote orders --force --yes").good();
-    produce(&pair.target, "orders", "new\n").good();
-    run(&pair.target, "topic delete-records orders --before 3 --yes").good();
-    pair.migrate("rescue orders --yes").failed(1, &["has deleted those below offset 3"]);
-}
-
-#[test]
 fn rescue_begins_where_the_histories_differ() {
     let pair = with_deleted_topic("--from-oldest-versions");
     run(&pair.source, "topic create orders -p 1").good();

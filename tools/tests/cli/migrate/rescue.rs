@@ -1,7 +1,7 @@
-//! A rescue that would repeat work, replace data or let records be misread needs `--force`.
+//! A rescue collects its facts from real brokers, and needs `--force` if its verdict refuses. The
+//! cases for single codes are in `tools/migration/src/rescue/tests/`.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use thalweg_client::{Client, Record, Verdict};
 use thalweg_harness::{Broker, until_blocking};
@@ -114,23 +114,13 @@ fn rescued_schemas_keep_their_ids_and_replace_no_version() {
 }
 
 #[test]
-fn rescue_names_the_keys_that_it_would_replace() {
+fn forced_rescue_shows_its_warnings_before_it_asks() {
     let pair = Pair::start();
-    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact,delete").good();
+    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact").good();
     fail_over(&pair);
-    let keyed = "orders --key-separator :";
-    produce(&pair.source, keyed, "a:old\nb:same\nc:only\n").good();
-    produce(&pair.target, keyed, "d:gone\n").good();
-    run(&pair.target, "topic delete-records orders --before end --yes").good();
-    produce(&pair.target, keyed, "a:new\nb:same\n").good();
-    let texts = [r#"1 key, such as "a""#, "1 record are here already", "comes back"];
-    pair.migrate(RESCUE).failed(1, &texts);
-    pair.migrate("rescue orders --force").failed(2, &texts);
-    produce(&pair.source, keyed, "c:again\n").good();
-    until_blocking("the source's compaction is named", || {
-        run(&pair.source, "topic compact orders");
-        pair.migrate("rescue orders --dry-run").good().stderr.contains("the source has compacted")
-    });
+    produce(&pair.source, "orders --key a", "old\n").good();
+    produce(&pair.target, "orders --key a", "new\n").good();
+    pair.migrate("rescue orders --force").failed(2, &[r#"1 key, such as "a""#]);
 }
 
 #[test]
@@ -235,33 +225,6 @@ fn skipped_records_count_as_handled() {
 }
 
 #[test]
-fn second_rescue_replaces_only_rescued_values() {
-    let pair = Pair::start();
-    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact").good();
-    fail_over(&pair);
-    for value in ["first\n", "second\n"] {
-        produce(&pair.source, "orders --key a", value).good();
-        pair.migrate(RESCUE).good();
-    }
-    produce(&pair.target, "orders --key a --transaction shop", "own\n").good();
-    produce(&pair.source, "orders --key a", "third\n").good();
-    pair.migrate(RESCUE).failed(1, &[r#"1 key, such as "a""#]);
-}
-
-#[test]
-fn rescue_refuses_a_key_whose_tombstone_may_be_gone() {
-    let pair = Pair::start();
-    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact,delete").good();
-    fail_over(&pair);
-    produce(&pair.source, "orders --key a", "old\n").good();
-    produce(&pair.target, "orders --format key", "a\n").good();
-    run(&pair.target, "topic delete-records orders --before end --yes").good();
-    pair.migrate(RESCUE).failed(1, &["comes back"]);
-    produce(&pair.target, "orders --key a", "old\n").good();
-    pair.migrate(RESCUE).good();
-}
-
-#[test]
 fn rescue_refuses_copies_without_their_times_or_originals() {
     let pair = with_orders();
     fail_over(&pair);
@@ -275,37 +238,6 @@ fn rescue_refuses_copies_without_their_times_or_originals() {
     run(&pair.source, "topic create mm2-offsets.thalweg.internal").good();
     run(&pair.target, "topic delete-records orders --before end --yes").good();
     pair.migrate(RESCUE).failed(1, &["the originals may be removed"]);
-}
-
-#[test]
-fn rescue_leaves_out_a_superseded_value() {
-    let pair = Pair::start();
-    run(&pair.source, "topic create orders -p 1 -c cleanup.policy=compact").good();
-    let runtime = thalweg_harness::runtime();
-    let _entered = runtime.enter();
-    let client = Client::builder().bootstrap(&pair.source.address).build().unwrap();
-    let builder = client.producer().transaction_timeout(Duration::from_mins(10));
-    let mut producer = runtime.block_on(builder.transactional("shop")).unwrap();
-    let mut open = runtime.block_on(producer.begin()).unwrap();
-    for (key, value) in [("a", "older"), ("b", "only")] {
-        runtime.block_on(open.send(Record::to("orders").key(key).value(value))).unwrap();
-    }
-    runtime.block_on(open.flush()).unwrap();
-    produce(&pair.source, "orders --key a", "newer\n").good();
-    let copier = pair.follow("");
-    until_blocking("the records are copied", || {
-        let ran = run(&pair.target, "topic describe orders --output json");
-        ran.code == 0 && ran.json()["partitions"][0]["high_watermark"] == 3
-    });
-    drop(copier);
-    run(&pair.target, "migrate promote --all --force --yes").good();
-    runtime.block_on(open.commit()).unwrap();
-    until_blocking("the older value is left out", || {
-        pair.migrate(RESCUE).good().stderr.contains("leaves out 1 record")
-    });
-    until_blocking("the other key is rescued", || {
-        run(&pair.target, "consume orders").good().stdout == "newer\nonly\n"
-    });
 }
 
 /// The failure of a rescue during whose confirmation these lines are produced in the target.

@@ -1,0 +1,201 @@
+//! Chooses the records of one partition that a rescue appends. Both passes read through this file,
+//! so the survey examines exactly the records that the appender sends.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+
+use thalweg_operations::Failure;
+use thalweg_protocol::Offset;
+use thalweg_protocol::batch::{Batch, Record};
+
+use super::course::{Bounds, Course};
+use super::sending::{TRANSACTION_BYTES, Volume};
+use super::transactions::{Beginnings, Transactions, aborted_here, measure, read_transactions};
+use crate::compare::{Cursor, Logs, Markers, Place, Side, records_of};
+use crate::verify::{find_divergence, require_copies};
+
+pub(super) struct Selection {
+    course: Course,
+    markers: Markers,
+    beginnings: Beginnings,
+    /// Covers the late records.
+    cursor: Cursor,
+    /// The offset at which the next part begins.
+    position: Offset,
+}
+
+/// The records for one transaction of the rescue. The first part also has all [`Beginnings`].
+pub(super) struct Part {
+    /// The committed batches among the late records.
+    batches: VecDeque<Batch>,
+    beginnings: Volume,
+    pub(super) offsets: Range<Offset>,
+}
+
+impl Part {
+    /// Decodes all batches.
+    pub(super) fn volume(&self) -> Volume {
+        let mut volume = self.beginnings;
+        for batch in &self.batches {
+            volume.include(batch);
+        }
+        volume
+    }
+}
+
+/// A committed batch of the source.
+pub(super) struct SelectedBatch {
+    pub(super) batch: Batch,
+    /// The records that the rescue appends.
+    pub(super) taken: Vec<Record>,
+    /// The records below the offsets of the part.
+    pub(super) skipped: Vec<Record>,
+}
+
+impl Selection {
+    pub(super) async fn open(
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+        bounds: Bounds,
+        is_compacted: bool,
+    ) -> Result<Self, Failure> {
+        let mut course = Course::new(bounds);
+        // An earlier rescue has compared the copies, and has appended the beginnings.
+        let is_continued = bounds.handled_end > bounds.copied_end;
+        if !is_continued {
+            Box::pin(compare_copies(logs, place, &mut course)).await?;
+        }
+        let start = course.start();
+        let mut transactions = Transactions::default();
+        if !course.is_empty() {
+            let high_watermark = logs.end(Side::Source, place).await?;
+            transactions = Box::pin(read_transactions(logs, place, start..high_watermark)).await?;
+            course.log_start = logs.start(Side::Source, place).await?;
+        }
+        let Transactions { markers, mut spanning } = transactions;
+        if is_continued {
+            spanning.clear();
+        }
+        let log_start = course.log_start;
+        let starts = Box::pin(aborted_here(logs, place, log_start..start, &mut spanning)).await?;
+        let first = starts.values().copied().min().unwrap_or(start);
+        let copied = first.max(log_start)..start;
+        let mut beginnings = Box::pin(measure(logs, place, starts, copied)).await?;
+        if is_compacted {
+            Box::pin(beginnings.find_superseded(logs, place)).await?;
+        }
+        course.first = first;
+        course.deleted_end = log_start;
+        course.may_lack_beginnings = !spanning.is_empty();
+        course.aborted_copies = beginnings.records;
+        course.superseded = beginnings.superseded.len() as u64;
+        let cursor = Cursor::new(Side::Source, start, bounds.end);
+        Ok(Self { course, markers, beginnings, cursor, position: first })
+    }
+
+    pub(super) const fn divergence(&self) -> Option<Offset> {
+        self.course.divergence
+    }
+
+    pub(super) async fn next_part(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+    ) -> Result<Option<Part>, Failure> {
+        let Bounds { skipped_end, end, .. } = self.course.bounds;
+        if self.position >= end {
+            return Ok(None);
+        }
+        let mut batches = VecDeque::new();
+        let mut bytes = 0;
+        let mut part_end = end;
+        while let Some(batch) = Box::pin(logs.next(place, &mut self.cursor)).await? {
+            let header = batch.header;
+            bytes += batch.bytes().len();
+            self.course.stored += i64::from(header.record_count);
+            if self.markers.is_committed(&header) {
+                batches.push_back(batch);
+            }
+            if bytes >= TRANSACTION_BYTES {
+                part_end = header.next_offset().min(end);
+                break;
+            }
+        }
+        if self.cursor.start > self.course.start() {
+            self.course.deleted_end = self.course.deleted_end.max(self.cursor.start);
+        }
+        // The log start may lie inside a batch.
+        let offsets = self.position.max(self.course.deleted_end).max(skipped_end)..part_end;
+        self.position = part_end;
+        let beginnings = std::mem::take(&mut self.beginnings.volume);
+        Ok(Some(Part { batches, beginnings, offsets }))
+    }
+
+    pub(super) async fn next_batch(
+        &mut self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+        part: &mut Part,
+    ) -> Result<Option<SelectedBatch>, Failure> {
+        while let Some(batch) = Box::pin(logs.next(place, &mut self.beginnings.cursor)).await? {
+            if self.beginnings.contains(&batch.header) {
+                let start = part.offsets.start.max(self.beginnings.cursor.start);
+                return self.select(batch, start..part.offsets.end).map(Some);
+            }
+        }
+        let batch = part.batches.pop_front();
+        batch.map(|batch| self.select(batch, part.offsets.clone())).transpose()
+    }
+
+    fn select(&mut self, batch: Batch, offsets: Range<Offset>) -> Result<SelectedBatch, Failure> {
+        let mut taken = Vec::new();
+        let mut skipped = Vec::new();
+        for record in records_of(&batch)? {
+            let offset = record.offset;
+            if offset < offsets.start {
+                skipped.push(record);
+            } else if offset < offsets.end && !self.beginnings.superseded.contains(&offset) {
+                taken.push(record);
+            }
+        }
+        self.course.taken += taken.len() as u64;
+        Ok(SelectedBatch { batch, taken, skipped })
+    }
+
+    /// Returns the course, once all parts are read.
+    pub(super) fn finish(self) -> Course {
+        let mut course = self.course;
+        if self.beginnings.cursor.start > course.first {
+            course.deleted_end = course.deleted_end.max(self.beginnings.cursor.start);
+        }
+        course
+    }
+}
+
+/// Keeps the result of a check as a fact. Only a failure that may pass ends the rescue.
+pub(super) fn as_fact<T>(result: Result<T, Failure>) -> Result<Result<T, String>, Failure> {
+    match result {
+        Err(failure) if failure.kind().is_retriable() => Err(failure),
+        result => Ok(result.map_err(Failure::into_text)),
+    }
+}
+
+/// Searches for the offset from which the source has replaced copied records.
+async fn compare_copies(
+    logs: &mut Logs<'_>,
+    place: &mut Place,
+    course: &mut Course,
+) -> Result<(), Failure> {
+    match as_fact(Box::pin(find_divergence(logs, place, course.bounds.handled_end)).await)? {
+        Ok(divergence) => course.divergence = divergence,
+        Err(cause) => course.copies_compared = Err(cause),
+    }
+    // The logs may also differ below the first record that is left here.
+    if let Some(offset) = course.divergence
+        && offset <= logs.start(Side::Mirror, place).await?
+    {
+        let required = Box::pin(require_copies(logs, place, offset)).await;
+        course.copies_compared = required.map_err(Failure::into_text);
+    }
+    Ok(())
+}

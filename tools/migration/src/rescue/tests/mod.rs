@@ -1,0 +1,5 @@
+//! Runs the survey, the verdict and the selection of a rescue on logs in memory.
+
+mod cases;
+mod pair;
+mod random;

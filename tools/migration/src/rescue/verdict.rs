@@ -1,0 +1,251 @@
+//! Turns the facts of a rescue into its verdict. Does no I/O.
+
+use std::ops::Range;
+
+use thalweg_operations::schemas::SchemaRescue;
+use thalweg_operations::values::{count, names};
+use thalweg_protocol::{Offset, PartitionIndex};
+use thalweg_verdicts::table::rescue;
+use thalweg_verdicts::{Code, Finding, Subject, Verdict};
+
+use super::course::{Bounds, Course};
+use super::facts::{
+    Aftermath, Delivery, Facts, KeyFacts, LateFacts, Origin, SchemaFacts, TakenCounts, Target,
+};
+use crate::compare::Likeness;
+use crate::findings::{about_partition, about_records, about_topic, records_subject};
+
+/// The verdict before the rescue appends anything.
+pub(super) fn judge(facts: &Facts) -> Verdict {
+    let topic = facts.topic.as_str();
+    let mut verdict = Verdict::default();
+    let mut courses = facts.partitions.iter().map(|partition| &partition.course);
+    if let Some(cause) = facts.other_topic
+        && courses.any(|course| course.taken_offsets().is_some())
+    {
+        verdict.add(about_topic(rescue::OTHER_TOPIC, topic).with("cause", cause));
+    }
+    for cause in &facts.hidden {
+        verdict.add(about_topic(rescue::HIDDEN, topic).with("cause", cause));
+    }
+    for found in &facts.partitions {
+        let partition = Partition { topic, index: found.partition };
+        verdict.extend(partition.about_course(&found.course));
+        if let Some(late) = &found.late {
+            verdict.extend(partition.about_late(facts.target, &found.course, late));
+        }
+    }
+    let deliveries = facts.deliveries.as_ref();
+    let deliveries = verdict.checked(rescue::GROUPS_UNCOMPARED, whole(topic), deliveries);
+    for delivery in deliveries.into_iter().flatten() {
+        judge_delivery(&mut verdict, topic, delivery);
+    }
+    if let Some(schemas) = &facts.schemas {
+        judge_schemas(&mut verdict, topic, schemas);
+    }
+    if let Some(encodings) = &facts.mixed_encodings {
+        verdict.add(about_topic(rescue::MIXED_ENCODINGS, topic).with("encodings", encodings));
+    }
+    judge_counts(&mut verdict, facts);
+    if let Some(import) = &facts.import {
+        judge_import(&mut verdict, import);
+    }
+    verdict
+}
+
+/// The verdict after the second pass. It repeats the findings about unchanged courses.
+pub(super) fn judge_aftermath(topic: &str, aftermath: &Aftermath) -> Verdict {
+    let mut verdict = Verdict::default();
+    for (partition, course) in &aftermath.courses {
+        verdict.extend(Partition { topic, index: *partition }.about_course(course));
+    }
+    let mixed = aftermath.mixed_encodings.as_ref();
+    if let Some(Some(mixed)) = verdict.checked(rescue::ENCODINGS_UNCOMPARED, whole(topic), mixed) {
+        verdict.add(about_topic(rescue::MIXED_MEANWHILE, topic).with("encodings", mixed));
+    }
+    let status = Subject::Other("the status".to_owned());
+    verdict.checked(rescue::STATUS_OUTDATED, status, aftermath.status_refreshed.as_ref());
+    verdict
+}
+
+fn whole(topic: &str) -> Subject {
+    Subject::Topic(topic.to_owned())
+}
+
+/// Makes the findings about one partition.
+struct Partition<'a> {
+    topic: &'a str,
+    index: PartitionIndex,
+}
+
+impl Partition<'_> {
+    fn whole(&self, code: &'static Code) -> Finding {
+        about_partition(code, self.topic, self.index)
+    }
+
+    fn records(&self, code: &'static Code, offsets: Range<Offset>) -> Finding {
+        about_records(code, self.topic, self.index, offsets)
+    }
+
+    fn about_course(&self, course: &Course) -> Vec<Finding> {
+        let Bounds { end, log_end, .. } = course.bounds;
+        let mut findings = Vec::new();
+        if let Some(offset) = course.divergence {
+            findings.push(self.whole(rescue::DIVERGED).with("offset", offset));
+        }
+        if let Err(cause) = &course.copies_compared {
+            findings.push(self.whole(rescue::COPIES_UNCOMPARED).with("cause", cause));
+        }
+        if end < log_end {
+            // An open transaction among the copied records also holds up the committed
+            // transactions that began before it.
+            let waiting = if course.is_empty() { Offset::ZERO } else { end };
+            findings.push(self.records(rescue::UNSTABLE, waiting..log_end).with("offset", end));
+        }
+        if !course.is_empty() {
+            findings.extend(self.about_left_out(course));
+        }
+        if let twice @ 1.. = course.aborted_copies.saturating_sub(course.superseded) {
+            let finding = self.records(rescue::ABORTED_COPIES, course.first..course.start());
+            findings.push(finding.with("records", count(twice, "record")));
+        }
+        findings
+    }
+
+    /// The findings about committed records that the rescue does not append.
+    fn about_left_out(&self, course: &Course) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        if course.superseded > 0 {
+            let finding = self.records(rescue::SUPERSEDED, course.first..course.start());
+            findings.push(finding.with("records", count(course.superseded, "record")));
+        }
+        if !course.skipped().is_empty() {
+            findings.push(self.records(rescue::SKIPPED, course.skipped()));
+        }
+        // A transaction whose copies are aborted here may have begun at any deleted offset.
+        let deleted = Offset::ZERO..course.deleted_end;
+        if course.deleted_end > course.first {
+            findings.push(self.records(rescue::DELETED, deleted));
+        } else if course.may_lack_beginnings && !deleted.is_empty() {
+            findings.push(self.records(rescue::BEGINNING_DELETED, deleted));
+        }
+        findings
+    }
+
+    fn about_late(&self, target: Target, course: &Course, late: &LateFacts) -> Vec<Finding> {
+        let offsets = course.late();
+        let mut findings = Vec::new();
+        if target.is_compacted && course.stored < offsets.end.since(offsets.start) {
+            findings.push(self.records(rescue::SOURCE_COMPACTED, offsets.clone()));
+        }
+        if target.retention_bytes.is_some_and(|limit| late.bytes > limit) {
+            findings.push(self.whole(rescue::EXCEEDS_RETENTION));
+        }
+        findings.extend(self.about_keys(&late.keys));
+        if late.repeated.count > 0 {
+            let code = if target.is_compacted { rescue::REPEATED_VALUES } else { rescue::REPEATED };
+            let finding = self.records(code, late.repeated.offsets.clone());
+            findings.push(finding.with("records", count(late.repeated.count, "record")));
+        }
+        findings.extend(self.about_origin(late, offsets));
+        for (reader, offsets) in &late.unfinished {
+            let finding = self.records(rescue::SKIPS_UNFINISHED, offsets.clone());
+            findings.push(finding.with("reader", reader));
+        }
+        findings
+    }
+
+    fn about_keys(&self, keys: &KeyFacts) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        if keys.is_incomplete {
+            findings.push(self.whole(rescue::KEYS_UNCOMPARED));
+        }
+        if keys.replacing.count > 0 {
+            let finding = self
+                .records(rescue::REPLACES_VALUES, keys.replacing.offsets.clone())
+                .with("keys", count(keys.replacing.count, "key"))
+                .with("examples", keys.examples.join(", "));
+            findings.push(finding);
+        }
+        if keys.may_revive {
+            findings.push(self.whole(rescue::REVIVES_KEYS));
+        }
+        findings
+    }
+
+    fn about_origin(&self, late: &LateFacts, offsets: Range<Offset>) -> Option<Finding> {
+        Some(match &late.origin {
+            Ok(Origin::Source) => return None,
+            Ok(Origin::Here(likeness)) => {
+                let has_time = *likeness == Likeness::ContentAndTime;
+                let parts = if has_time { "time, key and value" } else { "key and value" };
+                self.records(rescue::RETURNED, offsets).with("parts", parts)
+            }
+            Ok(Origin::Unknown) => self.records(rescue::ORIGINALS_REMOVED, offsets),
+            Err(cause) => self.records(rescue::ORIGINALS_UNCOMPARED, offsets).with("cause", cause),
+        })
+    }
+}
+
+/// The findings about all partitions share one message.
+fn judge_delivery(verdict: &mut Verdict, topic: &str, delivery: &Delivery) {
+    let records: u64 = delivery.records.values().map(|tally| tally.count).sum();
+    let last_offsets = delivery.records.iter().map(|(partition, tally)| {
+        format!("offset {} of partition {partition}", tally.offsets.end.plus(-1))
+    });
+    let last_offsets = last_offsets.collect::<Vec<_>>().join(", ");
+    for (partition, tally) in &delivery.records {
+        let subject = records_subject(topic, *partition, &tally.offsets);
+        let finding = Finding::new(rescue::PROCESSED, subject)
+            .with("kind", if delivery.is_queue { "queue" } else { "group" })
+            .with("reader", &delivery.reader)
+            .with("records", count(records, "record"))
+            .with("offsets", &last_offsets);
+        verdict.add(finding);
+    }
+}
+
+fn judge_schemas(verdict: &mut Verdict, topic: &str, schemas: &SchemaFacts) {
+    if !schemas.is_listed {
+        verdict.add(about_topic(rescue::NO_SCHEMAS_TOPIC, topic));
+    }
+    let mismatches = schemas.mismatches.as_ref();
+    let mismatches = verdict.checked(rescue::SCHEMAS_UNCOMPARED, whole(topic), mismatches);
+    let Some(mismatches) = mismatches else { return };
+    for (code, used) in [
+        (rescue::SCHEMAS_TAKEN, &mismatches.taken),
+        (rescue::KEY_SCHEMAS_SUPERSEDED, &mismatches.superseded),
+        (rescue::SCHEMAS_MISSING, &mismatches.missing),
+        (rescue::TAKEN_FOR_NUMBERS, &mismatches.doubtful),
+    ] {
+        if !used.is_empty() {
+            let finding = about_topic(code, topic).with("schemas", names(used.iter().cloned()));
+            verdict.add(finding.with("command", schemas.command));
+        }
+    }
+}
+
+fn judge_counts(verdict: &mut Verdict, facts: &Facts) {
+    let TakenCounts { expired, keyed, transactional } = facts.taken;
+    let misplaced = if facts.target.has_more_partitions { keyed } else { 0 };
+    for (code, records) in [
+        (rescue::EXPIRED, expired),
+        (rescue::MORE_PARTITIONS, misplaced),
+        (rescue::TRANSACTIONS_IN_PARTS, transactional),
+    ] {
+        if records > 0 {
+            verdict.add(about_topic(code, &facts.topic).with("records", count(records, "record")));
+        }
+    }
+}
+
+fn judge_import(verdict: &mut Verdict, import: &SchemaRescue) {
+    let about_schemas = |code| Finding::new(code, Subject::Other("the schemas".to_owned()));
+    for version in &import.conflicts {
+        verdict.add(about_schemas(rescue::VERSION_LEFT_OUT).with("version", version));
+    }
+    for version in &import.additions {
+        verdict.add(about_schemas(rescue::VERSION_ADDED).with("version", version));
+    }
+    verdict.add(about_schemas(rescue::ONLY_NEW_VERSIONS));
+}
