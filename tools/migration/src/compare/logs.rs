@@ -3,6 +3,9 @@
 //! A read skips records that were deleted meanwhile. It repeats transient failures until `PATIENCE`
 //! has passed, and responses without progress `ATTEMPTS_MAX` times.
 
+#[cfg(test)]
+pub(super) mod in_memory;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +19,7 @@ use thalweg_protocol::{BrokerId, Offset, TimestampMs, TopicId, TopicPartition};
 use tokio::time::{Instant, sleep};
 
 #[cfg(test)]
-use super::in_memory::MemoryLog;
+use self::in_memory::MemoryLog;
 use super::side::Side;
 use crate::inventory::of_source;
 use crate::mirrors::partition;

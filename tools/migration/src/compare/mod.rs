@@ -15,8 +15,6 @@ mod by_last_value;
 mod by_offset;
 mod committed;
 mod digest;
-#[cfg(test)]
-mod in_memory;
 mod logs;
 mod paired;
 mod side;
@@ -28,7 +26,7 @@ pub(crate) use by_offset::Pairing;
 pub(crate) use committed::{CommittedBatches, CommittedRecords, Markers, records_of};
 pub(crate) use digest::{Digest, KEYS_MAX, Likeness, hash, stored_digests};
 #[cfg(test)]
-pub(crate) use in_memory::{MemoryLog, Sample};
+pub(crate) use logs::in_memory::{MemoryLog, Sample};
 pub(crate) use logs::{Cursor, Logs, Place, unreadable};
 pub(crate) use paired::PairedLogs;
 pub use side::Side;

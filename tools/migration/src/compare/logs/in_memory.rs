@@ -10,7 +10,7 @@ use thalweg_protocol::{
     TopicPartition,
 };
 
-use super::logs::Place;
+use super::Place;
 use crate::source::Leader;
 
 /// A record whose key and value are numbers, which are stored as decimal text.
