@@ -103,24 +103,24 @@ impl Markers {
 }
 
 /// A range of one log, without markers and aborted batches.
-pub(crate) struct CommittedBatches {
+struct CommittedBatches {
     side: Side,
-    pub(crate) cursor: Cursor,
+    cursor: Cursor,
     /// The search for markers, which begins at the first batch of a transaction.
     ahead: Option<Cursor>,
     markers: Markers,
     /// The number of records that were passed, including markers and aborted records.
-    pub(crate) stored: i64,
+    stored: i64,
 }
 
 impl CommittedBatches {
-    pub(crate) fn new(side: Side, offsets: Range<Offset>) -> Self {
+    fn new(side: Side, offsets: Range<Offset>) -> Self {
         let cursor = Cursor::new(side, offsets.start, offsets.end);
         Self { side, cursor, ahead: None, markers: Markers::default(), stored: 0 }
     }
 
     /// The first and the last batch may have records outside the range.
-    pub(crate) async fn next(
+    async fn next(
         &mut self,
         logs: &mut Logs<'_>,
         place: &mut Place,
@@ -140,7 +140,7 @@ impl CommittedBatches {
     }
 
     /// Whether a returned batch belongs to a transaction without a marker.
-    pub(crate) fn may_be_open(&self, header: &BatchHeader) -> bool {
+    fn may_be_open(&self, header: &BatchHeader) -> bool {
         header.attributes.is_transactional() && self.markers.after(header).is_none()
     }
 

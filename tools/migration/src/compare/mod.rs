@@ -23,7 +23,7 @@ pub(crate) use by_content::ByContent;
 pub use by_last_value::KeySlice;
 pub(crate) use by_last_value::{ByLastValue, LastValue};
 pub(crate) use by_offset::Pairing;
-pub(crate) use committed::{CommittedBatches, CommittedRecords, Markers, records_of};
+pub(crate) use committed::{CommittedRecords, Markers, records_of};
 pub(crate) use digest::{Digest, KEYS_MAX, Likeness, hash, stored_digests};
 #[cfg(test)]
 pub(crate) use logs::in_memory::{MemoryLog, Sample};
