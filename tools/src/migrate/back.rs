@@ -1,8 +1,7 @@
 //! `thalweg migrate back`: prints what Kafka's tools need for the way back to the source.
 //!
-//! The *source* is the cluster from which the topics were migrated. Their *promotion* has made them
-//! writable here. To undo the migration, the records since then must be copied back, and the groups
-//! need their offsets in the source.
+//! To undo a migration, the records since the promotion must be copied back, and the groups need
+//! their offsets in the source.
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -178,7 +177,8 @@ async fn check(way_back: &WayBack<'_>, console: &mut Console) -> Result<(), Fail
     for warning in compared.iter().flat_map(|returned| &returned.warnings) {
         console.note(&format!("warning: {warning}"));
     }
-    compared.iter().find_map(Returned::lack).map_or(Ok(()), |lack| Err(Failure::failed(lack)))
+    let lack = compared.into_iter().find_map(|returned| returned.lack);
+    lack.map_or(Ok(()), |lack| Err(Failure::failed(lack)))
 }
 
 async fn print_group(

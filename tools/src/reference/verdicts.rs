@@ -21,9 +21,10 @@ fn codes_by_command() -> Vec<(&'static str, Vec<&'static Code>)> {
     all
 }
 
-/// Finds repeated names, and accepting options that the command's `--help` does not show.
+/// Finds repeated names, and accepting options that neither the command nor a subcommand shows.
 fn mistakes(codes: &[&Code], command: &Command) -> Vec<String> {
-    let shown = command.get_arguments().filter(|arg| !arg.is_hide_set());
+    let arguments = command.get_subcommands().chain([command]).flat_map(Command::get_arguments);
+    let shown = arguments.filter(|arg| !arg.is_hide_set());
     let options: Vec<_> = shown.filter_map(Arg::get_long).map(|long| format!("--{long}")).collect();
     let mut names = BTreeSet::new();
     let mut mistakes = Vec::new();
