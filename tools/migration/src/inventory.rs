@@ -434,7 +434,19 @@ pub(crate) fn of_source(error: &SourceError) -> Failure {
 
 #[cfg(test)]
 mod tests {
+    use thalweg_verdicts::table::verify;
+
     use super::*;
+    use crate::audit::uncopied;
+    use crate::tests::{add_promoted, assert_codes};
+
+    #[test]
+    fn mirror_of_the_target_is_not_copied_back() {
+        let mut inventory = Inventory::default();
+        add_promoted(&mut inventory, "orders", &[3]);
+        inventory.lineages.insert("orders".to_owned(), Lineage { id: None, mirrors_target: true });
+        assert_codes(uncopied(&inventory, &Scope::default()), &[verify::WRONG_DIRECTION]);
+    }
 
     #[test]
     fn origin_round_trips() {

@@ -284,3 +284,32 @@ impl OffsetComparison<'_> {
         finding
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::tests::{assert_codes, described_group, source_offsets, topic_id};
+
+    #[test]
+    fn unfinished_jobs_in_both_clusters_may_be_retried() {
+        let entries = Bytes::from_static(b"entries");
+        let mut theirs = source_offsets(3).offsets.remove(0);
+        theirs.entries = Some(entries.clone());
+        let reaches = Some(Reaches { theirs: Offset::new(5), ours: Offset::new(5) });
+        let judge = |ours: &DescribedGroup| {
+            let mut offsets = OffsetComparison {
+                group: "billing",
+                ours: Some(ours),
+                moved: MovedGroup::default(),
+                equal: BTreeMap::new(),
+            };
+            offsets.judge(&theirs, reaches, &Action::Follow(topic_id()))
+        };
+        let mut ours = described_group(3, LeaderEpoch::FIRST);
+        assert_codes(judge(&ours), &[verify::JOBS_IN_BOTH]);
+        ours.offsets[0].partitions[0].metadata = digest(&entries);
+        assert_codes(judge(&ours), &[]);
+    }
+}

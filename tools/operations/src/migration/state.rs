@@ -128,7 +128,8 @@ impl MigrationState {
         Ok(())
     }
 
-    fn apply(&mut self, Change { key, value }: Change) {
+    /// Changes only this copy of the state.
+    pub fn apply(&mut self, Change { key, value }: Change) {
         match value {
             Some(value) => self.entries.insert(key, value),
             None => self.entries.remove(&key),

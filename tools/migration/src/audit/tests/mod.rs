@@ -1,0 +1,4 @@
+//! Tests of the pure verdicts.
+
+mod codes;
+mod random;
