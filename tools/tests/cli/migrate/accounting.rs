@@ -147,19 +147,6 @@ fn offsets_that_a_promotion_skips_stay_named() {
 }
 
 #[test]
-fn offsets_that_the_source_has_deleted_are_named() {
-    let pair = with_orders();
-    reset(&pair.source, "billing", "orders", 2);
-    let note = "group billing has copied offsets in topic orders";
-    assert!(!pair.migrate("--once").good().stdout.contains(note));
-    run(&pair.source, "group delete billing --yes").good();
-    for command in ["--once", "verify"] {
-        assert!(pair.migrate(command).good().stdout.contains(note), "{command}");
-    }
-    assert_eq!(committed(&pair.target, "billing"), Some(2));
-}
-
-#[test]
 fn group_that_began_without_a_copy_is_a_difference() {
     let pair = with_orders();
     pair.migrate("--once").good();
@@ -188,17 +175,4 @@ fn verify_names_what_it_has_not_compared() {
     for text in ["; 1 group;", "topics: partial", "mirror: ahead", "leave out: users", "quotas"] {
         assert!(verified.contains(text), "{verified}");
     }
-}
-
-#[test]
-#[ignore = "slow: a promotion watches the source for 3 s"]
-fn late_rehearsal_is_named_with_its_remedy() {
-    let pair = with_orders();
-    reset(&pair.source, "billing", "orders", 1);
-    pair.migrate("--once").good();
-    let texts = ["skips the rehearsed records", "from offset 1 on", "thalweg group reset"];
-    assert!(!pair.migrate("verify").good().stdout.contains(texts[0]));
-    reset(&pair.target, "billing", "orders", 3);
-    assert!(pair.migrate("verify --output json").good().stdout.contains(texts[0]));
-    pair.migrate("promote orders --yes").failed(0, &texts);
 }

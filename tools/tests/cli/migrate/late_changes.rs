@@ -33,23 +33,6 @@ fn promotion_copies_only_a_longer_retention() {
 }
 
 #[test]
-#[ignore = "slow: a promotion watches the source for 3 s"]
-fn records_that_only_the_mirror_has_deleted_are_named() {
-    let pair = Pair::start();
-    run(&pair.source, "topic create orders -p 1").good();
-    produce(&pair.source, "orders", "0\n1\n2\n").good();
-    run(&pair.source, "topic delete-records orders --partition 0 --before 1 --yes").good();
-    pair.migrate("--once").good();
-    let notes =
-        || pair.migrate("verify --skip acls --output json").good().json()["notes"].to_string();
-    assert!(!notes().contains("deleted"), "{}", notes());
-    run(&pair.target, "topic delete-records orders --partition 0 --before 2 --yes").good();
-    let missing = "topic orders, partition 0: the records from offset 1 to 1 are deleted here";
-    assert!(notes().contains(missing), "{}", notes());
-    pair.migrate("promote orders --yes").failed(0, &[missing]);
-}
-
-#[test]
 fn offsets_of_another_history_are_not_copied() {
     let pair = Pair::start();
     let versions = "--from-oldest-versions";

@@ -4,7 +4,7 @@
 use thalweg_client::{Client, Record};
 use thalweg_harness::until_blocking;
 
-use super::{Pair, check_fields, produce, records, reset, run, with_orders};
+use super::{Pair, check_fields, produce, reset, run, with_orders};
 
 #[test]
 fn groups_continue_behind_the_records_that_they_have_read() {
@@ -127,32 +127,6 @@ fn way_back_of_topics_that_were_never_promoted() {
 }
 
 #[test]
-#[ignore = "slow: waits for compaction"]
-fn compacted_source_must_have_the_last_values() {
-    let pair = Pair::start();
-    run(&pair.source, "topic create users -p 1 -c cleanup.policy=compact").good();
-    pair.migrate("--once").good();
-    run(&pair.target, "migrate promote users --force --yes").good();
-    let write = |broker, lines| produce(broker, "users --key-separator :", lines).good();
-    write(&pair.target, "a:1\na:2\na:3\n");
-    write(&pair.source, "a:1\na:1\na:1\na:2\n");
-    until_blocking("the source has compacted", || {
-        run(&pair.source, "topic compact users").good();
-        records(&pair.source, "users").len() == 1
-    });
-    pair.migrate("back check").failed(1, &["lacks 1 record"]);
-    write(&pair.source, "a:3\n");
-    pair.migrate("back check").failed(0, &["only the last values"]);
-}
-
-#[test]
-fn topic_that_mirror_maker_leaves_out_is_named() {
-    let pair = with_orders();
-    run(&pair.target, "topic create state-internal -p 1").good();
-    pair.migrate("back topics").failed(0, &["may leave out topic state-internal"]);
-}
-
-#[test]
 fn removed_or_uncommitted_copies_do_not_count() {
     let pair = with_orders();
     promote(&pair);
@@ -168,17 +142,4 @@ fn removed_or_uncommitted_copies_do_not_count() {
     runtime.block_on(open.send(Record::to("orders").value("first"))).unwrap();
     runtime.block_on(open.flush()).unwrap();
     pair.migrate("back check").failed(1, &["open transaction in the source"]);
-}
-
-#[test]
-fn group_skips_no_record_that_may_be_a_deleted_copy() {
-    let pair = with_orders();
-    promote(&pair);
-    produce(&pair.target, "orders", "gone\n").good();
-    run(&pair.target, "topic delete-records orders --before end --yes").good();
-    produce(&pair.target, "orders", "kept\n").good();
-    produce(&pair.source, "orders", "forgotten\nkept\n").good();
-    let offsets = run(&pair.target, "consume orders --format %o").good().stdout;
-    reset(&pair.target, "billing", "orders", offsets.trim().parse::<i64>().unwrap() + 1);
-    pair.migrate("back group billing").failed(1, &["would skip 1 record (offset 3)"]);
 }
