@@ -18,11 +18,7 @@ const EXCEPTIONS: &[&str] = &[
     "broker/service/src/api/remote/attach",
     "broker/service/src/tiering/hidden.rs",
     "broker/service/src/tiering/replaced.rs",
-    "tools/migration/src/audit/",
-    "tools/migration/src/verify/",
-    "tools/migration/src/way_back",
     "tools/operations/src/remote/attach.rs",
-    "tools/src/migrate/back.rs",
 ];
 
 /// Finds definitions of terms that the glossary or the same package has defined already.
