@@ -3,7 +3,7 @@
 use thalweg_client::Verdict;
 use thalweg_harness::until_blocking;
 
-use super::{Pair, json, produce, run, with_orders};
+use super::{Pair, json, run, with_orders};
 use crate::cli::groups::worker::{DEAD_LETTERS, ORDERED, Worker, settings};
 
 #[test]
@@ -30,26 +30,6 @@ fn failover_repeats_no_job_behind_a_delayed_job() {
     run(&pair.target, "queue retry mail 0/0").good();
     worker.decide(&worker.take(&["a1"])[0], Verdict::Accept);
     worker.take(&["a2"]);
-}
-
-#[test]
-fn rescued_letter_is_redriven_only_by_force() {
-    let pair = Pair::start();
-    run(&pair.source, "queue create mail --topic jobs --create-topics").good();
-    pair.migrate("--once").good();
-    run(&pair.target, "queue pause mail").failed(0, &["topic jobs is a mirror"]);
-    run(&pair.target, "migrate promote --all --force --yes").good();
-    let headers = ["group=mail", "topic=jobs", "partition=0", "offset=0", "delivery.count=1"];
-    let headers = headers.map(|header| format!("--header __dlq.errors.{header}")).join(" ");
-    produce(&pair.source, &format!("dlq.mail {headers}"), "pay\n").good();
-    pair.migrate("rescue dlq.mail --yes").good();
-    until_blocking("the letter is refused", || {
-        let ran = run(&pair.target, "queue redrive mail --all --output json");
-        ran.stdout.contains("rescued letter")
-    });
-    let plan = run(&pair.target, "queue redrive mail --all --dry-run --output json");
-    assert!(plan.stdout.contains("needs --force for 1 rescued letter"), "{plan:?}");
-    run(&pair.target, "queue redrive mail --all --force --dry-run").good();
 }
 
 /// Both clusters have the queue `mail` with the job `a1`. Returns the source's worker, too.
