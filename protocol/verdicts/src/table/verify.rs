@@ -192,7 +192,7 @@ codes! {
         "topic {topic}, partition {partition}: from offset {first} on, the source has other \
          records than those that were copied",
         "; run `thalweg migrate rescue {topic}`";
-    /// The same, but a rescue has already appended the source's later records.
+    /// The source has replaced copied records, and a rescue has already appended its later records.
     DIVERGED_BEFORE_RESCUE = "diverged-before-rescue", Lost, RefuseWithout("--exclude"),
         DIVERGED.sentence, "; a rescue has passed them, so save them with `thalweg consume`";
     /// A promoted topic has deleted its copied records, or they cannot be read.
@@ -229,7 +229,7 @@ codes! {
         "not compared: {count} {reason}: {subjects}", "";
     /// The options leave out topics, groups or ACLs.
     LEFT_OUT = "left-out", Unknown, Warn, "not compared: {things}", "";
-    /// Every successful run ends with this note.
+    /// Every successful run has this note.
     NEVER_COMPARED = "never-compared", Proven, Warn,
         "never compared: users, quotas, settings of consumer groups, topic settings that are not \
          copied, and records, topics and groups that only the target has",

@@ -1,9 +1,9 @@
 //! Judges the offsets of groups in the source ("theirs") and the target ("ours"). Reports only what
 //! further copying will not cure. Does no I/O.
 //!
-//! A group has *moved* once it has members, or commits of its own, in the target. Copiers then
-//! leave its offsets alone. So audits store the source's offsets at the move, and report a group
-//! that is behind in the target, or has gone on committing in the source.
+//! Copiers leave the offsets of a group that has moved alone; see `rounds/groups.rs`. So audits
+//! store the source's offsets at the move, and report a group that is behind in the target, or has
+//! gone on committing in the source.
 
 use std::collections::{BTreeMap, BTreeSet};
 

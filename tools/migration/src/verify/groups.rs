@@ -173,14 +173,14 @@ impl GroupComparison<'_> {
     fn remainder(&self, ours: &DescribedGroup, theirs: &GroupOffsets) -> Agreement {
         let partitions = ours.offsets.iter().flat_map(|topic| &topic.partitions);
         let commits = partitions.filter(|it| it.committed != Offset::NONE).count();
-        let is_named = |finding: &Finding| matches!(&finding.subject, Subject::Group(name) if *name == ours.group);
+        let subject = Subject::Group(ours.group.clone());
         if !theirs.unstable.is_empty() {
             Agreement::Unknown("with offsets in an open transaction")
         } else if !theirs.offsets.iter().all(|it| self.is_mirrored(it)) {
             Agreement::Unknown("with further offsets outside of the compared topics")
         } else if commits > theirs.offsets.len() {
             Agreement::Unknown("with offsets that only the target has")
-        } else if self.verdict.findings().iter().any(is_named) {
+        } else if self.verdict.findings().iter().any(|finding| finding.subject == subject) {
             Agreement::Unknown("named in another note")
         } else {
             Agreement::Equal
