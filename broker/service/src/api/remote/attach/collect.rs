@@ -58,7 +58,12 @@ impl Collector<'_> {
             let label = KnownCatalog { name, time: self.services.clock.wall() };
             Continued::all(&Catalog::of(&image, label), &image)
         };
-        let mut facts = Facts { take_over: order.take_over, plan, ..Facts::default() };
+        let mut facts = Facts {
+            take_over: order.take_over,
+            are_producers_stopped: order.discard_local,
+            plan,
+            ..Facts::default()
+        };
         let partitions = Box::pin(self.partitions(&continued, &image, facts.plan.is_adopted));
         facts.partitions = in_time(self.timeout, partitions).await?;
         if let Some(catalog) = &adopted {

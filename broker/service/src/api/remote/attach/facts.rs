@@ -16,6 +16,8 @@ use crate::tiering::{HiddenRange, KeptRecords, PartitionFacts};
 #[derive(Default)]
 pub(super) struct Facts {
     pub(super) take_over: bool,
+    /// Whether the user has confirmed that no producer writes, with `--discard-local`.
+    pub(super) are_producers_stopped: bool,
     /// The result of the dry run at the controller, which knows only the heads.
     pub(super) plan: Attachment,
     pub(super) partitions: Vec<PartitionFacts>,

@@ -70,7 +70,9 @@ fn one_refusal_names_all_losses_of_a_drill() {
     let mut original = Cluster::with_records(2);
     let mut drill = original.successor();
     original.store();
-    assert_eq!(codes(&World::new(&drill, &original, true).facts()), [attach::WRITABLE]);
+    let unused = World::new(&drill, &original, true).facts();
+    assert_eq!(codes(&unused), [attach::WRITABLE]);
+    assert!(codes(&Facts { are_producers_stopped: true, ..unused }).is_empty());
 
     drill.append();
     original.delete_before(1);

@@ -42,7 +42,9 @@ pub(super) fn assess(facts: &Facts) -> Assessment {
             verdict.extend(about_records(codes::GAP, topic, *at, &partition.gap()));
         }
     }
-    add_writable(&mut verdict, &facts.plan);
+    if !facts.are_producers_stopped {
+        add_writable(&mut verdict, &facts.plan);
+    }
     for replacement in &replacements {
         replacement.add_findings(&mut verdict);
     }
