@@ -52,8 +52,8 @@ codes! {
     GAP = "gap", Lost, RefuseWithout(DISCARD_LOCAL),
         "reads will fail at offsets that this cluster has used beyond the catalog's end, unless a \
          disk still has their records: {subjects}. Consumers must then seek past these offsets, \
-         and backups need --skip-damaged",
-        ". To avoid that, attach a new cluster instead. Or accept the gap with --discard-local";
+         and backups need --skip-damaged. To avoid that, attach a new cluster instead",
+        ". Or accept the gap with --discard-local";
 
     /// The cluster would take the store over without a topic that the store has. Somebody may have
     /// deleted the topic only to tidy up after a drill.

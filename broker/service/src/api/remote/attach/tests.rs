@@ -111,6 +111,8 @@ fn deleted_records_beyond_the_catalog_leave_a_gap() {
     drill.delete_before(2);
     let facts = World::new(&drill, &original, true).facts();
     assert_eq!(codes(&facts), [attach::REPLACED, attach::GAP, attach::SKIPPING_CONSUMERS]);
+    let warnings = assess(&facts).verdict.rule(&[DISCARD_LOCAL]).warnings;
+    assert!(warnings[1].ends_with("attach a new cluster instead"), "{warnings:?}");
 }
 
 #[test]
