@@ -13,6 +13,10 @@ use crate::queues::partitions::Source;
 use crate::read::{Gap, Place};
 use crate::values::{self, count};
 
+/// Beyond this number of letters, a finding also names the offsets between its letters. A finding
+/// for each scattered letter would exceed the memory that is reserved for the letter.
+const EXACT_LETTERS_MAX: usize = 1_000;
+
 /// All findings but those of [`of_stranded`] and [`of_possibly_lost`].
 pub(super) fn of_run(ledger: &Ledger) -> Verdict {
     let mut verdict = of_gaps(ledger);
@@ -116,8 +120,8 @@ fn of_dry_run(ledger: &Ledger) -> Verdict {
     verdict
 }
 
-/// A finding for each run of consecutive letters. The details `letters` and `jobs` count all
-/// letters, so that the findings share a message.
+/// A finding for each run of consecutive letters, or for each partition if there are many letters.
+/// The details `letters` and `jobs` count all letters, so that the findings share a message.
 fn about<'a>(
     ledger: &Ledger,
     code: &'static Code,
@@ -135,10 +139,11 @@ fn about<'a>(
             .with("letters", count(letters.len(), "letter"))
             .with("jobs", count(letters.len(), "job"))
     };
-    letters
-        .chunk_by(|one, next| one.partition == next.partition && one.offset + 1 == next.offset)
-        .map(finding)
-        .collect()
+    let skips_gaps = letters.len() > EXACT_LETTERS_MAX;
+    let is_same_run = |one: &Place, next: &Place| {
+        one.partition == next.partition && (skips_gaps || one.offset + 1 == next.offset)
+    };
+    letters.chunk_by(is_same_run).map(finding).collect()
 }
 
 fn queue(ledger: &Ledger) -> Subject {

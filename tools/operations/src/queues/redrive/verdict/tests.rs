@@ -52,6 +52,14 @@ fn with_outcome(ledger: Ledger, entry: Entry, outcome: JobOutcome) -> Ledger {
     ledger
 }
 
+#[test]
+fn many_scattered_letters_share_a_finding() {
+    let repeated = (0..5_000).map(|number| Place { partition: 0, offset: 2 * number }).collect();
+    let verdict = of_run(&Ledger { repeated, ..empty_ledger() });
+    assert_eq!(verdict.codes(), [redrive::REPEATED]);
+    assert!(verdict.names_record(LETTER_TOPIC, 0, 9_998));
+}
+
 /// All findings that the report shows.
 fn whole_verdict(ledger: &Ledger) -> Verdict {
     let mut verdict = of_run(ledger);
