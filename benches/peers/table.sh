@@ -11,13 +11,26 @@ figure() {
     fi
 }
 
-# note_sides <unit> <expression of the rate> <heading of a second figure> <its expression>
+# quotient <figure> <figure>
+quotient() {
+    if has_failed "$peer" || has_failed thalweg || [ "$2" = 0 ]; then
+        echo –
+    else
+        calculate "$1 / $2"
+    fi
+}
+
+# note_sides <unit> <expression of the rate> <heading of a cost> <its expression>
+# In both quotients, Thalweg is ahead above 1. benches/report/ratios.py reads these headings.
 note_sides() {
-    local other=${name_of[$peer]} theirs ours ratio=–
+    local other=${name_of[$peer]} theirs ours ratio their_cost our_cost
     theirs=$(figure "$peer" "$2") ours=$(figure thalweg "$2")
-    has_failed "$peer" || has_failed thalweg || ratio=$(calculate "$ours / $theirs")
-    table workload "$other, $1" "Thalweg, $1" "Thalweg / $other" "$other's $3" "Thalweg's $3" "warm-up rounds"
-    note "$name" "$theirs" "$ours" "$ratio" "$(figure "$peer" "$4")" "$(figure thalweg "$4")" "$warm_ups"
+    their_cost=$(figure "$peer" "$4") our_cost=$(figure thalweg "$4")
+    ratio=$(quotient "$ours" "$theirs")
+    table workload "$other, $1" "Thalweg, $1" "Thalweg / $other" range \
+        "$other's $3" "Thalweg's $3" "range of $other / Thalweg" "warm-up rounds"
+    note "$name" "$theirs" "$ours" "$ratio" "$ratio" \
+        "$their_cost" "$our_cost" "$(quotient "$their_cost" "$our_cost")" "$warm_ups"
 }
 
 # note_latencies <side>
