@@ -1,4 +1,4 @@
-"""Measures one build, and writes all figures of docs/performance.md and of the README.
+"""Measures one build, and writes all figures of docs/performance.md, its chart and the README.
 
     make bench-all                         the sections that this build lacks; about an hour
     make bench-all THALWEG=PATH            this binary instead of a new release build
@@ -20,7 +20,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from machine import BUSY_CORES_MAX, Setup, busy_cores, checksum, describe
-from pages import PAGE, README, ROOT, fill_page, fill_readme
+from pages import PAGE, ROOT, derived_files, fill_page
 from sections import SECTIONS, Section
 from tables import Figures
 
@@ -110,12 +110,9 @@ def write_pages(setup: Setup, results: Results, is_trial: bool) -> None:
         f"All figures were measured on {results.dates()} with {setup.binary}. "
         f"The machine has {setup.machine}."
     )
-    texts = {
-        PAGE: fill_page(PAGE.read_text(encoding="utf-8"), origin, measured),
-        README: fill_readme(README.read_text(encoding="utf-8"), measured),
-    }
-    for page, text in texts.items():
-        target = results.folder / page.name if is_trial else page
+    page = fill_page(PAGE.read_text(encoding="utf-8"), origin, measured)
+    for path, text in derived_files(page).items():
+        target = results.folder / path.name if is_trial else path
         target.write_text(text, encoding="utf-8")
         print(f"wrote {target.relative_to(ROOT)}")
 

@@ -1,17 +1,23 @@
-"""Writes figures into docs/performance.md and the README.
+"""Writes figures into docs/performance.md, its chart and the README.
+
+    pages.py    draws the chart and fills the README again, from the tables that the page has
 
 A generated part stands between `<!-- figures: NAME -->` and `<!-- /figures -->`. In the page, NAME
-is a section, or `build` for the origin of all figures. In the README, it is a headline.
+is a section, `build` for the origin of all figures, or `chart`. In the README, it is a headline, or
+`lowest-ratio`. The chart and the README are made from the page's tables, so all three agree.
 """
 
 import re
 from pathlib import Path
 
-from sections import HEADLINES, SECTIONS
-from tables import Figures
+from chart import alternative_text, draw
+from ratios import lowest, read_ratios
+from sections import HEADLINES, SECTIONS, Headline
+from tables import Figures, read_rows
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE, README = ROOT / "docs/performance.md", ROOT / "README.md"
+CHART = PAGE.with_suffix(".svg")
 PART = re.compile(r"<!-- figures: (\S+) -->(.*?)<!-- /figures -->", re.DOTALL)
 
 
@@ -20,11 +26,13 @@ def parts(text: str) -> dict[str, str]:
 
 
 def replace_parts(text: str, contents: dict[str, str]) -> str:
+    """Keeps the parts that `contents` does not name."""
+    contents = parts(text) | contents
     return PART.sub(lambda it: f"<!-- figures: {it[1]} -->{contents[it[1]]}<!-- /figures -->", text)
 
 
 def fill_page(text: str, origin: str, measured: dict[str, Figures]) -> str:
-    """Replaces every part, so that no figure of another build remains."""
+    """Replaces every section, so that no figure of another build remains."""
     contents = {name: figures.markdown() for name, figures in measured.items()}
     missing = [section.name for section in SECTIONS if section.name not in measured]
     for name in missing:
@@ -34,9 +42,30 @@ def fill_page(text: str, origin: str, measured: dict[str, Figures]) -> str:
     return replace_parts(text, {name: f"\n\n{it}\n\n" for name, it in contents.items()})
 
 
-def fill_readme(text: str, measured: dict[str, Figures]) -> str:
-    contents = dict.fromkeys(HEADLINES, "(not measured)")
-    for name, it in HEADLINES.items():
-        if it.section in measured:
-            contents[name] = f"{measured[it.section].cell(it.row, it.heading)} {it.unit}"
-    return replace_parts(text, contents)
+def headline_text(headline: Headline, section: str) -> str:
+    rows = list(read_rows(section))
+    for row in rows:
+        if headline.row in row.values() and headline.heading in row:
+            return f"{row[headline.heading]} {headline.unit}"
+    if rows:
+        raise ValueError(f"no table has the cell of {headline}")
+    return "(not measured)"
+
+
+def derived_files(page: str) -> dict[Path, str]:
+    """The page with its link to the chart, the chart, and the README."""
+    sections = parts(page)
+    ratios = read_ratios(sections)
+    picture = f"\n\n![{alternative_text(ratios)}]({CHART.name})\n\n"
+    headlines = {name: headline_text(it, sections[it.section]) for name, it in HEADLINES.items()}
+    headlines["lowest-ratio"] = lowest(ratios)
+    return {
+        PAGE: replace_parts(page, {"chart": picture}),
+        CHART: draw(ratios),
+        README: replace_parts(README.read_text(encoding="utf-8"), headlines),
+    }
+
+
+if __name__ == "__main__":
+    for path, content in derived_files(PAGE.read_text(encoding="utf-8")).items():
+        path.write_text(content, encoding="utf-8")

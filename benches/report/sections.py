@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass, field
 
+from ratios import RATE_HEADING
+
 
 @dataclass(frozen=True)
 class Section:
@@ -87,4 +89,6 @@ HEADLINES = {
     "synced-rate": Headline("broker", DEFAULTS, "MB/s", "MB/s"),
     "read-rate": Headline("broker", CONSUME, "MB/s", "MB/s"),
     "synced-write": Headline("broker", "one record at a time, `synced`", "p50, µs", "µs"),
+    "produce-ratio": Headline("kafka", PRODUCE, RATE_HEADING, "times"),
+    "consume-ratio": Headline("kafka", CONSUME, RATE_HEADING, "times"),
 }

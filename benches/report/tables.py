@@ -1,4 +1,4 @@
-"""Turns the figures of a benchmark into tables in Markdown.
+"""Turns the figures of a benchmark into tables in Markdown, and reads such tables again.
 
     tables.py FILE
 
@@ -10,10 +10,14 @@ import math
 import re
 import statistics
 import sys
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
 NUMBER = re.compile(r"-?\d+(\.\d*)?(e[+-]?\d+)?")
+
+# The cells of a row by their headings.
+Row = dict[str, str]
 
 
 def rounded(value: float) -> str:
@@ -79,15 +83,22 @@ class Figures:
                 raise ValueError(f"the {kind} {cells} does not fit the headings {table.headings}")
         return cls([it for it in tables.values() if it.rounds], list(dict.fromkeys(remarks)))
 
-    def cell(self, row: str, heading: str) -> str:
-        for table in self.tables:
-            if row in table.rounds and heading in table.headings:
-                return table.cell(row, heading)
-        raise ValueError(f'no table has the row "{row}" and the column "{heading}"')
-
     def markdown(self) -> str:
         remarks = ["\n".join(f"- {it}" for it in self.remarks)] if self.remarks else []
         return "\n\n".join([table.markdown() for table in self.tables] + remarks)
+
+
+def read_rows(markdown: str) -> Iterator[Row]:
+    """The rows of all tables that `Figures.markdown` has written."""
+    for block in markdown.strip().split("\n\n"):
+        if block.startswith("|"):
+            headings, _, *rows = (line[2:-2].split(" | ") for line in block.splitlines())
+            yield from (dict(zip(headings, row, strict=True)) for row in rows)
+
+
+def number(cell: str) -> float | None:
+    digits = cell.replace(",", "")
+    return float(digits) if NUMBER.fullmatch(digits) else None
 
 
 if __name__ == "__main__":
