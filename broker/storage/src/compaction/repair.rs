@@ -346,7 +346,7 @@ impl SegmentCopy<'_> {
     /// Whether compaction may have changed this batch in the other log or in this log.
     fn may_be_compacted(&self, theirs: &BatchHeader) -> bool {
         let reader = self.reader;
-        let pass_end = Offset::new(reader.shared.compaction.pass_end.load(Ordering::Acquire));
+        let pass_end = Offset::new(reader.shared.compaction.end_after_pass.load(Ordering::Acquire));
         let compacted_end = pass_end.max(reader.cleaned_end()).max(reader.removed_tombstones_end());
         // A pass removes aborted transactions above its end, too, also from the aborted index.
         let may_be_aborted = self.is_compacted && theirs.attributes.is_transactional();

@@ -150,7 +150,7 @@ impl Run<'_> {
         let aborts = Aborts::new(&aborts);
         let (keys, map_end) = map_keys(self.reader, segments, &aborts, memory, (from, end), pace)?;
         if from < end {
-            shared.compaction.pass_end.store(map_end.get(), Ordering::Release);
+            shared.compaction.end_after_pass.store(map_end.get(), Ordering::Release);
         }
         self.totals.passes += 1;
         self.rewrite.transactions = KeptTransactions::default();

@@ -138,7 +138,7 @@ impl SharedProducers {
 #[derive(Debug, Default)]
 pub(crate) struct SharedCompaction {
     /// The cleaned end that the latest pass records after replacing its segments.
-    pub(crate) pass_end: AtomicI64,
+    pub(crate) end_after_pass: AtomicI64,
     cleaned_end: AtomicI64,
     removed_tombstones_end: AtomicI64,
 }

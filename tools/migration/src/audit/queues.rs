@@ -30,7 +30,7 @@ pub(crate) struct Jobs {
     pub(crate) entries: Option<Bytes>,
     /// `None` if the entries are missing, or have the format of another release.
     pub(crate) reach: Option<Offset>,
-    pub(crate) has_dead_jobs: bool,
+    pub(crate) has_dead_entries: bool,
 }
 
 impl From<QueueEntries> for Jobs {
@@ -41,7 +41,7 @@ impl From<QueueEntries> for Jobs {
             partition,
             start,
             reach: entries.as_ref().and_then(|entries| reach(start, entries)),
-            has_dead_jobs: entries.as_ref().is_some_and(|entries| dead_jobs(entries) > 0),
+            has_dead_entries: entries.as_ref().is_some_and(|entries| dead_jobs(entries) > 0),
             entries,
         }
     }
@@ -104,7 +104,7 @@ pub(super) fn doubt_letters(
         let ours = exported
             .iter()
             .find(|here| Some(here.topic) == id && here.partition == there.partition);
-        ours.is_some_and(|ours| ours.has_dead_jobs && ours.entries != there.entries)
+        ours.is_some_and(|ours| ours.has_dead_entries && ours.entries != there.entries)
             && inventory.has_promoted_topic(&there.topic)
             && !inventory.mirrors_target(&there.topic)
     };

@@ -141,6 +141,6 @@ pub(crate) fn jobs(start: i64, reach: i64) -> Jobs {
         start: Offset::new(start),
         entries: Some(Bytes::from_static(b"entries")),
         reach: Some(Offset::new(reach)),
-        has_dead_jobs: false,
+        has_dead_entries: false,
     }
 }

@@ -214,7 +214,7 @@ fn withheld_queue_is_a_difference_only_in_a_mirror() {
 fn jobs_that_may_run_twice_are_named() {
     let mut redriven = Case::in_mirror(5).promoted().queue(jobs(3, 5));
     assert_codes(redriven.audit_at(3, OWN), &[verify::JOBS_FINISHED_THERE]);
-    let dead = Jobs { has_dead_jobs: true, ..jobs(5, 5) };
+    let dead = Jobs { has_dead_entries: true, ..jobs(5, 5) };
     assert_codes(Case::in_mirror(5).queue(dead.clone()).audit_at(5, COPIED), &[]);
     let mut promoted = Case::in_mirror(5).promoted().queue(dead);
     assert_codes(promoted.audit_at(5, COPIED), &[verify::LETTERS_REDRIVEN_THERE]);

@@ -94,7 +94,8 @@ impl History {
     /// A topic without a mirror, a mirror that came too late, or a topic of an earlier promotion.
     fn add_other(&mut self, name: &str) {
         let mut topic = self.topic(name);
-        if self.fault() > 0 {
+        let has_no_mirror = self.fault() > 0;
+        if has_no_mirror {
             topic.copy = 0..0;
             add_source(&mut self.inventory, name, 1);
         } else if self.fault() > 0 {

@@ -28,7 +28,7 @@ impl History {
                 24 | 25 if *is_compacted => source.compact(),
                 26 if *is_compacted => mirror.compact(),
                 27 => {
-                    source.start = source.start.max(random.i64(0..=mirror.end().min(source.end())))
+                    source.start = source.start.max(random.i64(0..=mirror.end().min(source.end())));
                 }
                 28 => history.add_fault(random),
                 _ => {}
