@@ -106,7 +106,8 @@ codes! {
          copies of records here: {cause}", "";
 
     /// In a compacted topic, a rescued record becomes the last value of its key, although an
-    /// application has written that key here.
+    /// application has written that key here. The value of an earlier rescue counts, too, once the
+    /// source has removed its original.
     REPLACES_VALUES = "replaces-values", Lost, RefuseWithout("--force"),
         "topic {topic}, partition {partition}: the source's values or tombstones replace those \
          here for {keys}, such as {examples}",

@@ -27,6 +27,13 @@ pub(super) struct Bounds {
     pub(super) log_end: Offset,
 }
 
+impl Bounds {
+    /// Whether an earlier rescue has stored its progress.
+    pub(super) fn is_continued(&self) -> bool {
+        self.handled_end > self.copied_end
+    }
+}
+
 /// The offsets and counts that one pass has found.
 #[derive(Clone, Debug)]
 pub(super) struct Course {

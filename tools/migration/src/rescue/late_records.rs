@@ -1,13 +1,14 @@
 //! Compares the late records of one partition with the committed records that were written here.
 
 use std::collections::{BTreeSet, HashMap};
-use std::ops::Range;
 
 use thalweg_operations::Failure;
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{BatchHeader, RecordRef};
 
+use super::course::Bounds;
 use super::facts::{KeyFacts, Tally};
+use super::transactions::rescued_starts;
 use crate::compare::{
     ByContent, ByLastValue, CommittedRecords, Digest, KEYS_MAX, KeySlice, LastValue, Likeness,
     Logs, Place, Side,
@@ -32,8 +33,6 @@ pub(super) struct LateRecords {
     /// By the hash of the key.
     replaced: HashMap<u64, Replaced>,
     contents: ByContent,
-    /// The offset of the first late record with a key.
-    first_keyed: Option<Offset>,
 }
 
 impl LateRecords {
@@ -43,7 +42,6 @@ impl LateRecords {
             values: ByLastValue::new(KeySlice::default(), usize::MAX),
             replaced: HashMap::new(),
             contents: ByContent::default(),
-            first_keyed: None,
         }
     }
 
@@ -55,7 +53,6 @@ impl LateRecords {
         is_compacted: bool,
     ) {
         if is_compacted && record.key.is_some() && self.values.entries() < KEYS_MAX {
-            self.first_keyed.get_or_insert(record.offset);
             self.values.add(Side::Source, Digest::new(header, record, Likeness::ContentAndSchema));
         }
         if self.contents.len() < COMPARED_MAX as usize {
@@ -84,16 +81,15 @@ impl LateRecords {
         Ok(repeated)
     }
 
-    /// `handled` are the source's offsets between the copied records and those of this rescue.
     pub(super) async fn compare_keys(
         &mut self,
         logs: &mut Logs<'_>,
         place: &mut Place,
-        handled: Range<Offset>,
+        bounds: Bounds,
     ) -> Result<KeyFacts, Failure> {
         let is_incomplete = self.values.entries() >= KEYS_MAX;
-        let has_gaps = Box::pin(self.find_replaced(logs, place, handled.start)).await?;
-        Box::pin(self.forget_rescued(logs, place, handled)).await?;
+        let has_gaps = Box::pin(self.find_replaced(logs, place, bounds.copied_end_here)).await?;
+        Box::pin(self.forget_rescued(logs, place, bounds)).await?;
         let mut replacing = Tally::default();
         for replaced in self.replaced.values() {
             replacing.add(1, replaced.late_offset..replaced.late_offset.next());
@@ -116,7 +112,8 @@ impl LateRecords {
         place: &mut Place,
         copied_end: Offset,
     ) -> Result<bool, Failure> {
-        let Some(first) = self.first_keyed else { return Ok(false) };
+        let first = self.values.pairs().filter_map(|(_, late, _)| Some(late?.offset)).min();
+        let Some(first) = first else { return Ok(false) };
         // Copied records may follow the beginning of a transaction that the failover has aborted.
         let start = first.min(copied_end);
         let end = logs.end(Side::Mirror, place).await?;
@@ -151,14 +148,22 @@ impl LateRecords {
         &mut self,
         logs: &mut Logs<'_>,
         place: &mut Place,
-        handled: Range<Offset>,
+        bounds: Bounds,
     ) -> Result<(), Failure> {
-        let mut theirs = CommittedRecords::new(Side::Source, handled);
+        if self.replaced.is_empty() || !bounds.is_continued() {
+            return Ok(());
+        }
+        let Bounds { copied_end, handled_end, .. } = bounds;
+        let starts = Box::pin(rescued_starts(logs, place, copied_end)).await?;
+        let first = starts.values().copied().min().unwrap_or(copied_end);
+        let mut theirs = CommittedRecords::new(Side::Source, first..handled_end);
         while !self.replaced.is_empty()
             && let Some(original) = theirs.next(logs, place).await?
         {
             let digest = original.digest(Likeness::ContentAndTime);
+            let rescued_start = starts.get(&original.header.producer).unwrap_or(&copied_end);
             if let Some(key) = digest.key
+                && digest.offset >= *rescued_start
                 && self.replaced.get(&key).is_some_and(|ours| ours.timed_hash == digest.hash)
             {
                 self.replaced.remove(&key);

@@ -61,7 +61,7 @@ impl Selection {
     ) -> Result<Self, Failure> {
         let mut course = Course::new(bounds);
         // An earlier rescue has compared the copies, and has appended the beginnings.
-        let is_continued = bounds.handled_end > bounds.copied_end;
+        let is_continued = bounds.is_continued();
         if !is_continued {
             Box::pin(compare_copies(logs, place, &mut course)).await?;
         }

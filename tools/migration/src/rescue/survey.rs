@@ -108,7 +108,7 @@ impl Survey {
     ) -> Result<LateFacts, Failure> {
         let Bounds { copied_end_here, skipped_end, .. } = course.bounds;
         let late = course.late();
-        let keys = records.compare_keys(logs, place, copied_end_here..late.start).await?;
+        let keys = records.compare_keys(logs, place, course.bounds).await?;
         let repeated = records.find_repetitions(logs, place, copied_end_here).await?;
         drop(records);
         let taken = late.start.max(skipped_end)..late.end;

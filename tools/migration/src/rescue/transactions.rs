@@ -129,6 +129,18 @@ pub(super) async fn aborted_here(
     Ok(found)
 }
 
+/// The starts of the transactions whose copied parts an earlier rescue has appended.
+pub(super) async fn rescued_starts(
+    logs: &mut Logs<'_>,
+    place: &mut Place,
+    copied_end: Offset,
+) -> Result<BTreeMap<ProducerId, Offset>, Failure> {
+    let high_watermark = logs.end(Side::Source, place).await?;
+    let mut later = Box::pin(read_transactions(logs, place, copied_end..high_watermark)).await?;
+    let log_start = logs.start(Side::Source, place).await?;
+    Box::pin(aborted_here(logs, place, log_start..copied_end, &mut later.spanning)).await
+}
+
 /// Counts the records and bytes of these transactions in `offsets`, and keeps no batch.
 pub(super) async fn measure(
     logs: &mut Logs<'_>,

@@ -185,6 +185,18 @@ fn second_rescue_replaces_only_rescued_values() {
 }
 
 #[test]
+fn second_rescue_knows_the_beginning_of_a_transaction() {
+    let mut pair = with_spanning_transaction(true);
+    pair.rescue();
+    pair.source.write(&[record(2, 40)], None);
+    check(&pair, &[]);
+    // An application repeats a copied record that no rescue has appended.
+    pair.target.write(&[record(1, 30)], None);
+    pair.source.write(&[record(1, 50)], None);
+    check(&pair, &[rescue::REPLACES_VALUES]);
+}
+
+#[test]
 fn open_transaction_here_settles_no_key() {
     let mut pair = with_late_records(true);
     pair.target.write(&[record(1, 30)], None);

@@ -241,7 +241,7 @@ fn is_appended(pair: &Pair, before: &Cluster, record: &Written) -> bool {
 fn check_history(seed: u64, totals: &mut Totals, withheld: Option<&Code>) -> Result<(), String> {
     let mut history = History::new(seed);
     let mut pair = history.fail_over();
-    for round in 0..2 {
+    for _ in 0..2 {
         history.go_on(&mut pair);
         let facts = match pair.facts() {
             Ok(facts) => facts,
@@ -253,9 +253,7 @@ fn check_history(seed: u64, totals: &mut Totals, withheld: Option<&Code>) -> Res
         };
         let findings = judge(&facts).into_iter();
         let verdict: Verdict = findings.filter(|finding| Some(finding.code) != withheld).collect();
-        // A second rescue takes a rescued beginning of a transaction for a value written here.
-        let may_doubt = round > 0 && pair.settings.is_compacted;
-        if history.faults.is_empty() && !may_doubt {
+        if history.faults.is_empty() {
             totals.healthy += 1;
             let refusals = verdict.rule(&[]).refusals;
             if !refusals.is_empty() {
