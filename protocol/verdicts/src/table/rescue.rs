@@ -78,8 +78,8 @@ codes! {
         "the transactions of {records} become visible in parts, and without their groups' offsets",
         "; rescue their other topics, too, unless the application has repeated them here";
 
-    /// A producer has probably sent these records to both clusters. The search covers the first
-    /// 100,000 late records of a partition, and its first 100,000 offsets here after the promotion.
+    /// A producer has probably sent these records to both clusters. The search covers all records
+    /// since the promotion that the partition still has here.
     REPEATED = "repeated", Lost, RefuseWithout("--force"),
         "topic {topic}, partition {partition}: key and value of {records} are here already; \
          records that a producer has sent to both clusters arrive twice", "";

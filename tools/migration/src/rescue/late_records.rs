@@ -14,9 +14,6 @@ use crate::compare::{
     Logs, Place, Side,
 };
 
-/// Producers repeat their records soon after a failover, so only this many records of a partition
-/// are searched for repetitions, in each cluster.
-const COMPARED_MAX: u32 = 100_000;
 const KEY_BYTES_SHOWN: usize = 60;
 const KEYS_SHOWN: usize = 5;
 
@@ -33,6 +30,9 @@ pub(super) struct LateRecords {
     /// By the hash of the key.
     replaced: HashMap<u64, Replaced>,
     contents: ByContent,
+    contents_max: usize,
+    /// The first late record for which `contents` had no room.
+    first_postponed: Option<Offset>,
 }
 
 impl LateRecords {
@@ -42,6 +42,8 @@ impl LateRecords {
             values: ByLastValue::new(KeySlice::default(), usize::MAX),
             replaced: HashMap::new(),
             contents: ByContent::default(),
+            contents_max: KEYS_MAX,
+            first_postponed: None,
         }
     }
 
@@ -55,27 +57,39 @@ impl LateRecords {
         if is_compacted && record.key.is_some() && self.values.entries() < KEYS_MAX {
             self.values.add(Side::Source, Digest::new(header, record, Likeness::ContentAndSchema));
         }
-        if self.contents.len() < COMPARED_MAX as usize {
+        if self.contents.len() < self.contents_max {
             self.contents.want(Digest::new(header, record, Likeness::Content));
+        } else {
+            self.first_postponed.get_or_insert(record.offset);
         }
     }
 
-    /// The late records whose key and value were written here, too.
+    /// The late records whose key and value were written here, too. Reads the records since the
+    /// promotion once for each set of late records that fits into memory.
     pub(super) async fn find_repetitions(
         &mut self,
         logs: &mut Logs<'_>,
         place: &mut Place,
-        copied_end: Offset,
+        bounds: Bounds,
     ) -> Result<Tally, Failure> {
         let end = logs.end(Side::Mirror, place).await?;
-        let end = end.min(copied_end.plus(i64::from(COMPARED_MAX)));
-        let mut ours = CommittedRecords::new(Side::Mirror, copied_end..end);
+        let first_postponed = self.first_postponed.unwrap_or(bounds.end);
+        let mut postponed = CommittedRecords::new(Side::Source, first_postponed..bounds.end);
         let mut repeated = Tally::default();
-        while !self.contents.is_empty()
-            && let Some(own) = ours.next(logs, place).await?
-        {
-            if let Some(offsets) = self.contents.find(own.digest(Likeness::Content)) {
-                repeated.add(1, offsets);
+        while !self.contents.is_empty() {
+            let mut ours = CommittedRecords::new(Side::Mirror, bounds.copied_end_here..end);
+            while !self.contents.is_empty()
+                && let Some(own) = ours.next(logs, place).await?
+            {
+                if let Some(offsets) = self.contents.find(own.digest(Likeness::Content)) {
+                    repeated.add(1, offsets);
+                }
+            }
+            self.contents = ByContent::default();
+            while self.contents.len() < self.contents_max
+                && let Some(late) = postponed.next(logs, place).await?
+            {
+                self.contents.want(late.digest(Likeness::Content));
             }
         }
         Ok(repeated)
@@ -178,4 +192,26 @@ pub(super) fn show_key(key: Option<&[u8]>) -> String {
     let key = key.unwrap_or_default();
     let beginning = key.get(..KEY_BYTES_SHOWN).unwrap_or(key);
     format!("\"{}\"", beginning.escape_ascii())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compare::MemoryLog;
+    use crate::tests::ModelLog;
+
+    #[tokio::test]
+    async fn repetitions_are_found_beyond_the_memory() {
+        let both = [ModelLog::of(&[1, 2, 3, 4, 5]).encode(), ModelLog::of(&[9, 5, 2]).encode()];
+        let mut logs = Logs::InMemory(&both);
+        let mut place = MemoryLog::place();
+        let bounds = Bounds { end: Offset::new(5), ..Bounds::default() };
+        let mut records = LateRecords { contents_max: 2, ..LateRecords::new() };
+        let mut theirs = CommittedRecords::new(Side::Source, Offset::ZERO..bounds.end);
+        while let Some(late) = theirs.next(&mut logs, &mut place).await.unwrap() {
+            records.note(&late.header, &late.record.borrow(), false);
+        }
+        let repeated = records.find_repetitions(&mut logs, &mut place, bounds).await.unwrap();
+        assert_eq!(repeated, Tally { count: 2, offsets: Offset::new(1)..Offset::new(5) });
+    }
 }

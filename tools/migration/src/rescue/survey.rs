@@ -106,12 +106,11 @@ impl Survey {
         mut records: LateRecords,
         bytes: usize,
     ) -> Result<LateFacts, Failure> {
-        let Bounds { copied_end_here, skipped_end, .. } = course.bounds;
         let late = course.late();
         let keys = records.compare_keys(logs, place, course.bounds).await?;
-        let repeated = records.find_repetitions(logs, place, copied_end_here).await?;
+        let repeated = Box::pin(records.find_repetitions(logs, place, course.bounds)).await?;
         drop(records);
-        let taken = late.start.max(skipped_end)..late.end;
+        let taken = late.start.max(course.bounds.skipped_end)..late.end;
         let origin = as_fact(self.returns.origin(logs, place, taken).await)?;
         let unfinished = self.readers.unfinished(place.at.partition, course.skipped());
         Ok(LateFacts { bytes, repeated, keys, origin, unfinished })
