@@ -35,13 +35,21 @@ impl CommittedRecord {
 /// The records in a range of one log, without markers and aborted records.
 pub(crate) struct CommittedRecords {
     batches: CommittedBatches,
+    /// The first offset that was asked for.
+    start: Offset,
     /// The rest of the current batch.
     unread: VecDeque<CommittedRecord>,
 }
 
 impl CommittedRecords {
     pub(crate) fn new(side: Side, offsets: Range<Offset>) -> Self {
-        Self { batches: CommittedBatches::new(side, offsets), unread: VecDeque::new() }
+        let start = offsets.start;
+        Self { batches: CommittedBatches::new(side, offsets), start, unread: VecDeque::new() }
+    }
+
+    /// Whether this is the log of `side`, and a read has skipped records that it has deleted.
+    pub(crate) fn has_skipped(&self, side: Side) -> bool {
+        self.batches.side == side && self.batches.cursor.start > self.start
     }
 
     pub(crate) async fn next(

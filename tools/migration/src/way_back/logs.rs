@@ -56,6 +56,13 @@ impl BothLogs<'_> {
 
     async fn next(&mut self, records: &mut CommittedRecords) -> Result<Option<Digest>, Failure> {
         let record = records.next(&mut self.logs, &mut self.place).await?;
+        // The verdict knows only the deletions that the bounds show.
+        if records.has_skipped(Side::Mirror) {
+            return Err(Failure::failed(format!(
+                "{}: records were deleted here during the comparison; repeat the command",
+                self.place
+            )));
+        }
         Ok(record.map(|record| record.digest(Likeness::Content)))
     }
 

@@ -93,6 +93,15 @@ fn copies_are_found_in_their_order() {
 }
 
 #[test]
+fn deletion_during_the_comparison_hides_no_record() {
+    let mut clusters = Clusters::new(&[5, 6], &[6]);
+    let bounds = clusters.bounds();
+    clusters.here.start = 4;
+    let text = clusters.compare_within(&bounds, 0).unwrap_err().into_text();
+    assert!(text.contains("deleted here during the comparison"), "{text}");
+}
+
+#[test]
 fn compacted_source_must_have_the_last_values() {
     let mut clusters = Clusters { is_compacted: true, ..Clusters::new(&[], &[]) };
     for value in [1, 2, 3] {

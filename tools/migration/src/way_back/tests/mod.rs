@@ -5,6 +5,7 @@ mod random;
 
 use futures_util::FutureExt;
 use thalweg_client::Offset;
+use thalweg_operations::Failure;
 
 use super::facts::{Bounds, Comparison};
 use super::logs::BothLogs;
@@ -49,12 +50,15 @@ impl Clusters {
 
     /// Compares for a group that has read the records below `committed` here.
     fn compare(&self, committed: i64) -> Comparison {
+        self.compare_within(&self.bounds(), committed).unwrap()
+    }
+
+    fn compare_within(&self, bounds: &Bounds, committed: i64) -> Result<Comparison, Failure> {
         let memory = [self.source.encode(), self.here.encode()];
-        let bounds = self.bounds();
         let mut both =
-            BothLogs { logs: Logs::InMemory(&memory), place: MemoryLog::place(), bounds: &bounds };
+            BothLogs { logs: Logs::InMemory(&memory), place: MemoryLog::place(), bounds };
         let policy = if self.is_compacted { "compact" } else { "delete" };
         let compared = both.compare(Offset::new(committed), policy).now_or_never();
-        compared.unwrap().unwrap()
+        compared.unwrap()
     }
 }
