@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures_util::future::{LocalBoxFuture, try_join_all};
-use thalweg_client::{Admin, TopicId};
+use thalweg_client::{Admin, Offset, TopicId};
 use thalweg_operations::Failure;
 use thalweg_verdicts::{Finding, Ruling, Verdict};
 
@@ -17,7 +17,9 @@ use super::groups::GroupComparison;
 use super::records::{compare_partition, find_divergence};
 use super::result::{Part, Verified};
 use super::schemas::compare_schemas;
-use super::topics::{CopiedEnd, judge_mirror, judge_omissions, promoted_topic, source_topic};
+use super::topics::{
+    CopiedEnd, Copies, judge_mirror, judge_omissions, promoted_topic, source_topic,
+};
 use crate::audit::{listed_findings, run_audit};
 use crate::compare::{Logs, Place, Side};
 use crate::findings::is_difference;
@@ -195,17 +197,14 @@ impl Verification<'_> {
         let mut logs = Logs::new(self.admin, self.source, &self.progress.read_bytes);
         for (index, mut place) in Place::all(theirs, ours.id).enumerate() {
             let offset = promoted.copied.in_source(theirs, index);
-            let divergence = match Box::pin(find_divergence(&mut logs, &mut place, offset)).await {
+            let copies = match Box::pin(self.compare_copies(&mut logs, &mut place, offset)).await {
                 Err(failure) if failure.kind().is_retriable() => return Err(failure),
-                divergence => divergence.map_err(Failure::into_text),
+                copies => copies.map_err(Failure::into_text),
             };
-            let source_end = logs.end(Side::Source, &place).await?;
-            let stable = self.source.offset(name, place.at.partition, Boundary::LastStable).await;
             let end = CopiedEnd {
                 offset,
                 is_passed_by_rescue: promoted.left_from(theirs, index) != offset,
-                divergence,
-                has_open_transaction: stable.is_ok_and(|stable| stable < offset.min(source_end)),
+                copies,
             };
             let Some(finding) = end.judge(&place) else { continue };
             let is_final = is_difference(&finding);
@@ -215,6 +214,22 @@ impl Verification<'_> {
             }
         }
         Ok(verdict)
+    }
+
+    async fn compare_copies(
+        &self,
+        logs: &mut Logs<'_>,
+        place: &mut Place,
+        copied_end: Offset,
+    ) -> Result<Copies, Failure> {
+        if let Some(offset) = find_divergence(logs, place, copied_end).await? {
+            return Ok(Copies::Diverged(offset));
+        }
+        let end = copied_end.min(logs.end(Side::Source, place).await?);
+        let stable =
+            self.source.offset(&place.name, place.at.partition, Boundary::LastStable).await;
+        let is_open = stable.map_err(|error| of_source(&error))? < end;
+        Ok(if is_open { Copies::OpenThere } else { Copies::Equal })
     }
 
     /// Compares one partition after the other, until none is left.

@@ -52,29 +52,34 @@ pub(super) fn promoted_topic(name: &str) -> Finding {
     about_topic(verify::PROMOTED, name)
 }
 
+/// The last copied records of a partition, compared with the source.
+pub(super) enum Copies {
+    Equal,
+    /// They are equal, but a transaction with copied records is open in the source.
+    OpenThere,
+    /// The source has other records from this offset on.
+    Diverged(Offset),
+}
+
 /// The end of the copied records in a partition of a promoted topic.
 pub(super) struct CopiedEnd {
     pub(super) offset: Offset,
     /// Whether a rescue has appended the source's later records.
     pub(super) is_passed_by_rescue: bool,
-    /// The offset from which the source has other records, or the failure of the search.
-    pub(super) divergence: Result<Option<Offset>, String>,
-    /// Whether a transaction with copied records is open in the source.
-    pub(super) has_open_transaction: bool,
+    pub(super) copies: Result<Copies, String>,
 }
 
 impl CopiedEnd {
     pub(super) fn judge(self, place: &Place) -> Option<Finding> {
         let finding =
             |code, start| about_records(code, &place.name, place.at.partition, start..self.offset);
-        match &self.divergence {
-            Ok(Some(start)) if self.is_passed_by_rescue => {
+        match &self.copies {
+            Ok(Copies::Diverged(start)) if self.is_passed_by_rescue => {
                 Some(finding(verify::DIVERGED_BEFORE_RESCUE, *start))
             }
-            Ok(Some(start)) => Some(finding(verify::DIVERGED, *start)),
-            Ok(None) => self
-                .has_open_transaction
-                .then(|| finding(verify::TRANSACTION_OPEN_THERE, Offset::ZERO)),
+            Ok(Copies::Diverged(start)) => Some(finding(verify::DIVERGED, *start)),
+            Ok(Copies::OpenThere) => Some(finding(verify::TRANSACTION_OPEN_THERE, Offset::ZERO)),
+            Ok(Copies::Equal) => None,
             Err(cause) => {
                 Some(finding(verify::COPIES_UNCOMPARED, Offset::ZERO).with("cause", cause))
             }

@@ -19,7 +19,7 @@ use crate::tests::{
 use crate::verify::groups::{GroupComparison, OurGroup, judge_groups};
 use crate::verify::schemas::judge_ids;
 use crate::verify::topics::{
-    CopiedEnd, judge_mirror, judge_omissions, promoted_topic, source_topic,
+    CopiedEnd, Copies, judge_mirror, judge_omissions, promoted_topic, source_topic,
 };
 
 /// The notes, or the difference.
@@ -68,16 +68,17 @@ fn first_differing_record_is_found() {
 
 #[test]
 fn copied_end_of_a_promoted_topic_is_judged() {
-    let judge = |divergence, is_passed_by_rescue, has_open_transaction| {
+    let judge = |copies, is_passed_by_rescue| {
         let offset = Offset::new(5);
-        let end = CopiedEnd { offset, is_passed_by_rescue, divergence, has_open_transaction };
+        let end = CopiedEnd { offset, is_passed_by_rescue, copies };
         end.judge(&MemoryLog::place())
     };
-    assert_codes(judge(Ok(None), true, false), &[]);
-    assert_codes(judge(Ok(None), false, true), &[verify::TRANSACTION_OPEN_THERE]);
-    assert_codes(judge(Ok(Some(Offset::ZERO)), false, true), &[verify::DIVERGED]);
-    assert_codes(judge(Ok(Some(Offset::ZERO)), true, false), &[verify::DIVERGED_BEFORE_RESCUE]);
-    assert_codes(judge(Err("deleted".to_owned()), false, false), &[verify::COPIES_UNCOMPARED]);
+    assert_codes(judge(Ok(Copies::Equal), true), &[]);
+    assert_codes(judge(Ok(Copies::OpenThere), false), &[verify::TRANSACTION_OPEN_THERE]);
+    let diverged = || Ok(Copies::Diverged(Offset::ZERO));
+    assert_codes(judge(diverged(), false), &[verify::DIVERGED]);
+    assert_codes(judge(diverged(), true), &[verify::DIVERGED_BEFORE_RESCUE]);
+    assert_codes(judge(Err("deleted".to_owned()), false), &[verify::COPIES_UNCOMPARED]);
 }
 
 #[test]
