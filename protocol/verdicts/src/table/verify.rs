@@ -234,6 +234,11 @@ codes! {
         "never compared: users, quotas, settings of consumer groups, topic settings that are not \
          copied, and records, topics and groups that only the target has",
         "";
+    /// No copier has reached these records in time. The next copier counts them as skipped offsets.
+    DELETED_THERE = "deleted-there", Lost, Warn,
+        "topic {topic}, partition {partition}: the source has deleted the records from offset \
+         {first} to {last} before they were copied",
+        "";
     /// Records that you delete in a mirror stay missing. Delete the mirror to copy them again.
     DELETED_HERE = "deleted-here", Lost, Warn,
         "topic {topic}, partition {partition}: the records from offset {first} to {last} are \

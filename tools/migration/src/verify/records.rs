@@ -11,7 +11,7 @@ use thalweg_verdicts::{Finding, Verdict};
 
 use super::keys::compare_keys;
 use super::result::Part;
-use crate::audit::{deleted_here, skipped_offsets};
+use crate::audit::deleted_here;
 use crate::compare::{Logs, PairedLogs, Pairing, Place, Side};
 use crate::findings::{about_partition, about_records};
 
@@ -67,7 +67,8 @@ fn judge_bounds(
     verdict.extend(deleted_here(topic, partition, theirs.start, ours.start));
     // The next copier skips these offsets. A mirror without any offset has not begun yet.
     if Offset::ZERO < ours.end && ours.end < theirs.start {
-        verdict.add(skipped_offsets(topic, theirs.start.since(ours.end).unsigned_abs()));
+        let offsets = ours.end..theirs.start;
+        verdict.add(about_records(verify::DELETED_THERE, topic, partition, offsets));
     }
     Ok(verdict)
 }

@@ -62,7 +62,7 @@ fn first_differing_record_is_found() {
     let mut shortened = whole.clone();
     shortened.start = 2;
     assert_codes(judge(&whole, &shortened, false), &[verify::DELETED_HERE]);
-    assert_codes(judge(&shortened, &ModelLog::of(&[1]), false), &[verify::SKIPPED_OFFSETS]);
+    assert_codes(judge(&shortened, &ModelLog::of(&[1]), false), &[verify::DELETED_THERE]);
     assert_codes(judge(&shortened, &ModelLog::default(), false), &[]);
 }
 
