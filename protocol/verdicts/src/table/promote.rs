@@ -74,4 +74,8 @@ codes! {
         "topic {topic} is still a read-only mirror, so the dead jobs of queue {group} stay \
          unfinished",
         "; promote it, too";
+    /// The check for `letters-read-only` has failed, or run out of time. The topics are promoted.
+    LETTERS_UNCHECKED = "letters-unchecked", Unknown, Warn,
+        "not all queues were checked for dead-letter topics that are still mirrors: {cause}",
+        "; `thalweg migrate status` lists the mirrors";
 }

@@ -11,10 +11,10 @@ use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::Admin;
-use thalweg_operations::Failure;
 use thalweg_operations::migration::{self, Change, MigrationState, MirrorStatus, mirror_source};
 use thalweg_operations::queues::find_letter_topic;
 use thalweg_operations::schemas::fault_warnings;
+use thalweg_operations::{Failure, values};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_verdicts::{Ruling, Verdict};
 use tokio::time::timeout;
@@ -172,7 +172,10 @@ async fn make_writable(
         }
     }
     let search = find_letter_mirrors(admin, &promoted, &mut aftermath.letter_mirrors);
-    _ = timeout(QUEUE_SEARCH_MAX, Box::pin(search)).await;
+    aftermath.letters_unchecked = match timeout(QUEUE_SEARCH_MAX, Box::pin(search)).await {
+        Ok(searched) => searched.err().map(Failure::into_text),
+        Err(_) => Some(format!("the search has ended after {}", values::span(QUEUE_SEARCH_MAX))),
+    };
     verdict.extend(consequences(mirrors, aftermath));
     Ok(promoted)
 }
@@ -182,8 +185,8 @@ async fn find_letter_mirrors(
     admin: &Admin,
     promoted: &[String],
     found: &mut Vec<(String, String)>,
-) {
-    let Ok((_, queues)) = admin.list_groups_and_queues(&[]).await else { return };
+) -> Result<(), Failure> {
+    let (_, queues) = admin.list_groups_and_queues(&[]).await?;
     for queue in queues {
         if let Ok(Some(topic)) = find_letter_topic(admin, &queue).await
             && !promoted.contains(&topic)
@@ -195,6 +198,7 @@ async fn find_letter_mirrors(
             found.push((queue, topic));
         }
     }
+    Ok(())
 }
 
 async fn store_ends(admin: &Admin, mirrors: &[MirrorStatus]) -> Result<(), Failure> {

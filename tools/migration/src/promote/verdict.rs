@@ -174,11 +174,14 @@ pub(super) struct Aftermath {
     pub(super) registry_faults: Vec<String>,
     /// The queues whose topics for dead letters are still mirrors, with these topics.
     pub(super) letter_mirrors: Vec<(String, String)>,
+    /// The reason why the search for those queues is incomplete.
+    pub(super) letters_unchecked: Option<String>,
 }
 
 /// The consequences of any promotion of these mirrors.
 pub(super) fn consequences(mirrors: &[MirrorStatus], aftermath: Aftermath) -> Verdict {
-    let Aftermath { unrecorded, reports_kept, registry_faults, letter_mirrors } = aftermath;
+    let Aftermath { unrecorded, reports_kept, registry_faults, letter_mirrors, letters_unchecked } =
+        aftermath;
     let general = |code| Finding::new(code, Subject::Everything);
     let mut verdict = Verdict::from_iter([general(promote::SEAL)]);
     for mirror in mirrors.iter().filter(|mirror| mirror.skipped_records > 0) {
@@ -194,6 +197,10 @@ pub(super) fn consequences(mirrors: &[MirrorStatus], aftermath: Aftermath) -> Ve
     verdict.extend(reports_kept.map(|cause| general(promote::REPORTS_KEPT).with("cause", cause)));
     for (queue, topic) in letter_mirrors {
         verdict.add(about_group(promote::LETTERS_READ_ONLY, &queue).with("topic", topic));
+    }
+    if let Some(cause) = letters_unchecked {
+        let queues = Subject::Other("the queues".to_owned());
+        verdict.add(Finding::new(promote::LETTERS_UNCHECKED, queues).with("cause", cause));
     }
     verdict
 }

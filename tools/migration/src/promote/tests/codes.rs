@@ -115,6 +115,7 @@ fn consequences_of_a_promotion_only_warn() {
         reports_kept: Some("denied".to_owned()),
         registry_faults: vec!["an id is ambiguous".to_owned()],
         letter_mirrors: vec![("mail".to_owned(), "dead".to_owned())],
+        letters_unchecked: Some("timeout".to_owned()),
     };
     let verdict = consequences(&mirrors, aftermath);
     assert!(verdict.rule(&[]).refusals.is_empty());
@@ -128,6 +129,7 @@ fn consequences_of_a_promotion_only_warn() {
             promote::REGISTRY_FAULT,
             promote::REPORTS_KEPT,
             promote::LETTERS_READ_ONLY,
+            promote::LETTERS_UNCHECKED,
         ],
     );
 }
