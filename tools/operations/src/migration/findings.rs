@@ -37,10 +37,6 @@ pub struct Finding {
 }
 
 impl Finding {
-    pub fn difference(subject: Subject, name: &str, message: String) -> Self {
-        Self { is_difference: true, ..Self::remark(subject, name, message) }
-    }
-
     pub fn remark(subject: Subject, name: &str, message: String) -> Self {
         Self { subject, name: name.to_owned(), is_difference: false, message }
     }
