@@ -8,6 +8,7 @@ use thalweg_storage::fs::sim::Crash;
 
 use crate::faults::Fault;
 use crate::machine::Machine;
+use crate::messages::Node;
 use crate::segments::folder;
 use crate::world::World;
 
@@ -67,6 +68,10 @@ impl World {
         disk.remove_folder(&folder).unwrap();
         disk.sync_folder(Path::new("/data")).unwrap();
         self.machines[index].may_lack_replicas = true;
+        // The start restores the folder of an earlier replica, and rightly finds that this folder
+        // lacks the records that the checkpoints describe.
+        self.machines[index].is_damaged |= disk.exists(&folder.with_extension("stray"));
+        self.history.log(Node::Broker(index), || format!("lost {}", folder.display()));
         true
     }
 }
