@@ -171,7 +171,7 @@ async fn unread_responses_leave_memory_to_others() {
     let asked = request(1, &described("told", 50));
     let mut readers = Vec::new();
     let mut other = Connection::greeted(&fixture.address()).await;
-    let refused = within(async {
+    let (refused, held) = within(async {
         loop {
             // Each reader fills the buffers of its socket, and then holds one response in memory.
             let mut reader = Connection::greeted(&fixture.address()).await;
@@ -181,16 +181,17 @@ async fn unread_responses_leave_memory_to_others() {
             readers.push(reader);
             other.send(&asked).await;
             let (header, _) = other.answer::<DescribeTopicsResponse>().await.unwrap();
-            if let Some(error) = header.error {
-                return error;
+            // Responses that still fit into the sockets hold their memory only for a moment.
+            let held = figure(&fixture, ANSWERS).await;
+            if let Some(error) = header.error.filter(|_| held > 0.0) {
+                return (error, held);
             }
         }
     })
     .await;
     assert_eq!(refused.code, ErrorCode::Overloaded, "{refused}");
-    let held = figure(&fixture, ANSWERS).await;
     let max = figure(&fixture, ANSWERS_MAX).await;
-    assert!(held > 0.0 && held <= max && max == MIB, "{held} of {max} bytes are in use");
+    assert!(held <= max && max == MIB, "{held} of {max} bytes are in use");
     // Small responses still work, and large ones as soon as the slow readers have disconnected.
     other.send(&request(2, &described("told", 1))).await;
     let (header, _) = other.answer::<DescribeTopicsResponse>().await.unwrap();
