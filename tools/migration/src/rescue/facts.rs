@@ -9,6 +9,8 @@ use thalweg_protocol::{Offset, PartitionIndex};
 use super::course::Course;
 use crate::compare::Likeness;
 
+const KEY_BYTES_SHOWN: usize = 60;
+
 /// The result of the first pass.
 #[derive(Debug)]
 pub(super) struct Facts {
@@ -151,4 +153,11 @@ impl Tally {
         };
         self.count += count;
     }
+}
+
+/// The beginning of a key, escaped and quoted for a message.
+pub(super) fn show_key(key: Option<&[u8]>) -> String {
+    let key = key.unwrap_or_default();
+    let beginning = key.get(..KEY_BYTES_SHOWN).unwrap_or(key);
+    format!("\"{}\"", beginning.escape_ascii())
 }

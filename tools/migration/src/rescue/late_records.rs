@@ -7,14 +7,13 @@ use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{BatchHeader, RecordRef};
 
 use super::course::Bounds;
-use super::facts::{KeyFacts, Tally};
+use super::facts::{KeyFacts, Tally, show_key};
 use super::transactions::rescued_starts;
 use crate::compare::{
     ByContent, ByLastValue, CommittedRecords, Digest, KEYS_MAX, KeySlice, LastValue, Likeness,
     Logs, Place, Side,
 };
 
-const KEY_BYTES_SHOWN: usize = 60;
 const KEYS_SHOWN: usize = 5;
 
 /// A record here that a late record would replace with another value.
@@ -185,13 +184,6 @@ impl LateRecords {
         }
         Ok(())
     }
-}
-
-/// The beginning of a key, escaped and quoted for a message.
-pub(super) fn show_key(key: Option<&[u8]>) -> String {
-    let key = key.unwrap_or_default();
-    let beginning = key.get(..KEY_BYTES_SHOWN).unwrap_or(key);
-    format!("\"{}\"", beginning.escape_ascii())
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use thalweg_operations::values::{count, names};
 use thalweg_operations::{Failure, FailureKind};
 use thalweg_protocol::ProducerId;
 
-use super::late_records::show_key;
+use super::facts::show_key;
 use crate::compare::{CommittedRecords, Cursor, KEYS_MAX, Logs, Place, Side, hash};
 
 /// The keys that others have written to one partition since the comparison.
