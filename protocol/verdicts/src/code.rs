@@ -1,6 +1,6 @@
 //! One row of the table of verdicts.
 
-/// What a finding knows about its subject.
+/// The knowledge that a finding has about its subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Certainty {
     /// No record is harmed, but the user should know of a change.
@@ -11,7 +11,7 @@ pub enum Certainty {
     Unknown,
 }
 
-/// What a finding does to the step.
+/// The effect of a finding on the step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Handling {
     /// No option accepts the finding.
@@ -34,9 +34,9 @@ pub struct Code {
     pub meaning: &'static str,
     pub certainty: Certainty,
     pub handling: Handling,
-    /// What was found.
+    /// The sentence that describes the finding.
     pub sentence: &'static str,
-    /// What the user can do. It follows the sentence directly, so it begins with its own
+    /// The advice to the user. It follows the sentence directly, so it begins with its own
     /// punctuation. It is empty if there is nothing to do.
     pub remedy: &'static str,
 }

@@ -1,6 +1,6 @@
 //! Tells whether two copies of a log have the same history at an offset.
 
-/// What one copy of a log knows about its batch at an offset.
+/// The marks by which one copy of a log identifies its batch at an offset.
 #[derive(Clone, Copy, Debug)]
 pub struct Fingerprint {
     /// The leader epoch, if it is known.

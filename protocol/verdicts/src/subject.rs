@@ -1,4 +1,4 @@
-//! What a finding is about.
+//! The subjects of findings.
 
 use std::fmt;
 use std::ops::Range;
