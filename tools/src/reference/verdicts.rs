@@ -53,7 +53,8 @@ fn entry(code: &Code) -> String {
         Handling::Warn => "Only warns.".to_owned(),
     };
     let name = code.name;
-    let message = prose(&[code.sentence, code.remedy].concat());
+    let message = [code.sentence, code.remedy].concat();
+    let message = prose(&message.replace("\n  hint:", "; hint:"));
     let meaning = prose(code.meaning);
     format!("\n### `{name}`\n\n> {message}\n\n**{certainty}. {handling}** {meaning}\n")
 }

@@ -70,7 +70,8 @@ impl VerifyArgs {
         if let Some(count) = verification.catalogs {
             let damaged = verification.catalog_problems.len();
             let catalogs = values::count(count, "catalog");
-            console.line(&format!("checked any schemas and {catalogs}: {damaged} damaged"))?;
+            let checked = format!("checked {catalogs} and their schemas, if any");
+            console.line(&format!("{checked}: {damaged} damaged"))?;
         }
         for finding in verification.findings() {
             console.line(&finding)?;

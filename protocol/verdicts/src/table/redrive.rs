@@ -31,7 +31,7 @@ codes! {
     /// This follows one of the four entries above if the letter has the job's key and value. The
     /// output has the `republish` command that publishes them.
     ONLY_COPY = "only-copy", Unknown, Refuse,
-        "After a reset or a deletion of the topic, the queue cannot tell whether an earlier \
+        "If the queue was reset or the topic deleted, the queue cannot tell whether an earlier \
          redrive has run a job",
         ". Publishing the copy makes a new job, which other readers of the topic see, too:";
 
@@ -58,12 +58,12 @@ codes! {
     FAILED = "failed", Unknown, Refuse, "cannot redrive the jobs in {subjects}: {cause}", "";
 
     /// A partition takes 20,000 unfinished redriven jobs.
-    FULL = "full", Lost, Refuse,
+    FULL = "full", Unknown, Refuse,
         "there is no room for further unfinished jobs in {subjects}",
         "; a repetition continues once workers have finished some";
 
     /// The leader has not yet recorded that these letters are written.
-    STILL_DEAD = "still-dead", Lost, Refuse,
+    STILL_DEAD = "still-dead", Unknown, Refuse,
         "the queue is still writing the letters of {jobs}", "";
 
     /// A signal has ended the command before all leaders had responded.

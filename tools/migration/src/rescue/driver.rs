@@ -183,7 +183,7 @@ fn report(planned: Rescued, aftermath: &Aftermath) -> Rescued {
 /// The cause for which a topic that is not promoted is refused, with the next step.
 fn unpromoted(inventory: &Inventory, name: &str) -> &'static str {
     if matches!(inventory.action(name), Action::Follow(_)) {
-        "is no promoted topic, but still a mirror\n  hint: `thalweg migrate --once` copies its \
+        "is still a mirror\n  hint: `thalweg migrate --once` copies its \
          missing records"
     } else {
         "is no promoted topic of this source\n  hint: if only the source has it, copy it with \
