@@ -70,7 +70,7 @@ impl VerifyArgs {
         if let Some(count) = verification.catalogs {
             let damaged = verification.catalog_problems.len();
             let catalogs = values::count(count, "catalog");
-            let checked = format!("checked {catalogs} and their schemas, if any");
+            let checked = format!("checked the schemas, if there are any, and {catalogs}");
             console.line(&format!("{checked}: {damaged} damaged"))?;
         }
         for finding in verification.findings() {
