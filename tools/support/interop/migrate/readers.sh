@@ -21,7 +21,7 @@ check_readers() {
         [ -n "${is_installed[$runtime]:-}" ] || install "$runtime" || fail "$package did not run: $missing"
         is_installed[$runtime]=yes
         program_of "$runtime"
-        read_across_seals
+        if [ "$client" = rskafka ]; then fail_at_seals; else read_across_seals; fi
         case $client in
             confluent) seek_with_epoch "$installed/python/bin/python" tools/support/interop/migrate/seek.py ;;
             franz-go)
@@ -30,6 +30,14 @@ check_readers() {
                 ;;
         esac
     done
+}
+
+# rskafka expects the key of a control record without the record around that key. So it fails at Kafka's own markers, too.
+fail_at_seals() {
+    ! timeout 120 "${program[@]}" "$client" read "$thalweg_address" accounts "$(wc -l <"$work/accounts.txt")" \
+        >"$logs/$client.txt" 2>"$logs/$client-errors.txt" || fail "$package reads across seals now; correct $page"
+    grep -q 'Unknown control batch record version' "$logs/$client-errors.txt" || fail "$package fails for another reason than a seal"
+    echo "  $package cannot read across seals, as $page says"
 }
 
 read_across_seals() {
