@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use thalweg_storage::FolderName;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::Crash;
 
@@ -70,7 +71,8 @@ impl World {
         self.machines[index].may_lack_replicas = true;
         // The start restores the folder of an earlier replica, and rightly finds that this folder
         // lacks the records that the checkpoints describe.
-        self.machines[index].is_damaged |= disk.exists(&folder.with_extension("stray"));
+        let stray = folder.with_file_name(FolderName::stray(at).to_string());
+        self.machines[index].is_damaged |= disk.exists(&stray);
         self.history.log(Node::Broker(index), || format!("lost {}", folder.display()));
         true
     }
