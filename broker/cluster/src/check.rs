@@ -394,7 +394,10 @@ impl Check<'_> {
 
     fn partitions(&self, result: &mut CheckResult) {
         let mut found: BTreeMap<Shortage, Partitions> = BTreeMap::new();
-        for topic in self.image.topics() {
+        // A message names only the first partitions, and internal topics would take those places.
+        let mut topics: Vec<_> = self.image.topics().collect();
+        topics.sort_by_key(|topic| topic.internal);
+        for topic in topics {
             for partition in &topic.partitions {
                 let shortage = match self.stop {
                     Some(stop) => self.shortage_after_stop(topic, partition, stop),

@@ -309,6 +309,25 @@ fn forbidden_topics_are_counted_but_not_named() {
 }
 
 #[test]
+fn internal_topics_are_named_last() {
+    let mut cluster = Cluster::of_three();
+    cluster.change(|partition| partition.isr = ids(&[1, 2]));
+    let internal = TopicCreated {
+        topic: TopicId::from_bytes([2; 16]),
+        name: TopicName::new("__consumer_offsets").unwrap(),
+        internal: true,
+        configs: Configs::from([(MIN_INSYNC_REPLICAS.to_owned(), "2".to_owned())]),
+        partitions: cluster.image.topic(TOPIC).unwrap().partitions.clone(),
+        factor: None,
+        created: None,
+        trashed: None,
+    };
+    cluster.image.replay(&internal.into()).unwrap();
+    let problems = cluster.check(None).problems;
+    assert_eq!(problems[0].message, "under-replicated: t:0, __consumer_offsets:0");
+}
+
+#[test]
 fn single_replica_is_a_warning_if_another_broker_exists() {
     assert_eq!(Cluster::new(1, &[1], 1).check(None).warnings, []);
     let warnings = Cluster::new(3, &[1], 1).check(None).warnings;
