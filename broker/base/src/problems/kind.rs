@@ -78,8 +78,8 @@ kinds! {
     // brokers
     /// A broker has stopped, has crashed or is cut off.
     BrokerDown = "broker-down", Problem, ["ThalwegBrokerDown"],
-        "start it again, and it catches up by itself; if it is lost for good, `thalweg cluster remove BROKER` gives its \
-         replicas to the other brokers";
+        "start it again, and it catches up by itself; if it is lost for good, add a new broker, and then run \
+         `thalweg cluster remove BROKER`";
     /// A broker hands over its duties.
     BrokerStopping = "broker-stopping", Problem, ["ThalwegNotReady"],
         "start it again when it has stopped";
