@@ -28,6 +28,12 @@ def test_commands_ignore_the_users_context(monkeypatch: pytest.MonkeyPatch) -> N
         broker.stop()
 
 
+def test_commands_take_numbers_and_paths(thalweg: Broker, tmp_path: Path) -> None:
+    assert "3 partitions" in thalweg.run("topic", "create", "orders", "--partitions", 3)
+    with pytest.raises(Error, match="offsets.csv` ended with 1"):
+        thalweg.run("queue", "describe", "unknown", "--export", tmp_path / "offsets.csv")
+
+
 def test_registry_answers(thalweg: Broker) -> None:
     direct = build_opener(ProxyHandler({}))
     with direct.open(f"{thalweg.schema_registry_url}/subjects", timeout=120) as response:

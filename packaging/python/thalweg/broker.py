@@ -53,12 +53,18 @@ class Broker:
         self.http_url = (ready["console"] or "").rstrip("/")
         self.schema_registry_url = f"{self.http_url}/registry" if self.http_url else ""
 
-    def run(self, *arguments: str, input: str = "", timeout: float = SECONDS_MAX) -> str:
+    def run(
+        self,
+        *arguments: str | int | os.PathLike[str],
+        input: str = "",
+        timeout: float = SECONDS_MAX,
+    ) -> str:
         """Runs a command, such as `run("topic", "create", "orders")`, and returns its output."""
+        words = [str(word) if isinstance(word, int) else os.fspath(word) for word in arguments]
         # The user's contexts may have the login of a real cluster.
         own = {"THALWEG_BROKER": self.bootstrap_servers, "XDG_CONFIG_HOME": self._folder}
         done = subprocess.run(
-            [self._program, *arguments],
+            [self._program, *words],
             input=input,
             capture_output=True,
             encoding="utf-8",
@@ -67,7 +73,7 @@ class Broker:
             timeout=timeout,
         )
         if done.returncode != 0:
-            command = " ".join(arguments)
+            command = " ".join(words)
             raise Error(f"`thalweg {command}` ended with {done.returncode}:\n{done.stderr}")
         return done.stdout
 
