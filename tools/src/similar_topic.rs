@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use thalweg_broker::config::nearest;
 use thalweg_client::{ErrorCode, TopicListing};
-use thalweg_operations::FailureKind;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::{FailureKind, trash};
 
 use crate::connect;
 use crate::runtime::runtime;
@@ -46,9 +46,10 @@ fn hint_for(typed: &str) -> Option<String> {
     let runtime = runtime().ok()?;
     let hint = runtime.block_on(async {
         let admin = builder.build().ok()?.admin();
-        let (trash, topics) = tokio::join!(admin.list_trash(), admin.list_topics());
-        if trash.is_ok_and(|trash| trash.iter().any(|topic| topic.name == typed)) {
-            return Some(format!("it was deleted; `thalweg trash restore {typed}` brings it back"));
+        let (restore, topics) =
+            tokio::join!(trash::restore_hint(&admin, typed), admin.list_topics());
+        if restore.is_some() {
+            return restore;
         }
         let topics = topics.ok()?;
         similar_to(typed, &topics).map(|similar| format!("did you mean {similar:?}?"))

@@ -114,6 +114,9 @@ pub async fn select(admin: &Admin, text: &str) -> Result<Vec<TrashEntry>, Failur
     let prefix = topics::prefix_of(text)?;
     let mut found = list(admin).await?;
     found.retain(|entry| entry.topic.starts_with(prefix));
+    if found.is_empty() && prefix.is_empty() {
+        return Err(not_found("that you may see"));
+    }
     if found.is_empty() {
         return Err(not_found(&format!("that begins with {prefix:?}")));
     }
@@ -153,16 +156,20 @@ pub fn restore<'a>(
     Box::pin(async move {
         let topic = names.name.as_ref().unwrap_or(&entry.topic);
         let mut request = RestoreTopic::new(entry.id).name(topic.as_str());
-        let mut displaced = None;
         if let Some(name) = &names.displace {
             request = request.displace(name.as_str());
-            displaced = is_taken(admin, topic).await.then(|| name.clone());
         }
+        let has_newer_topic = is_taken(admin, topic).await;
+        let displaced = names.displace.clone().filter(|_| has_newer_topic);
         admin.restore_topic(request).await.map_err(|error| match error.code() {
             Some(code @ ErrorCode::TopicExists) if names.displace.is_none() => Failure::new(
                 FailureKind::Refused(code),
                 format!("another topic has the name {topic} now\n  hint: {NAME_TAKEN}"),
             ),
+            // Brokers check the groups first, so the name would be the next obstacle.
+            Some(ErrorCode::GroupNotEmpty) if has_newer_topic && names.displace.is_none() => {
+                Failure::from(error).map_text(|text| format!("{text}\n  hint: {NAME_TAKEN}"))
+            }
             _ => error.into(),
         })?;
         let warnings = displaced.iter().map(|name| displacement_note(topic, name)).collect();
@@ -178,8 +185,23 @@ pub async fn is_taken(admin: &Admin, name: &str) -> bool {
     !described.is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopic))
 }
 
+/// The advice for an unknown topic, if the trash has a topic with this former name.
+pub async fn restore_hint(admin: &Admin, name: &str) -> Option<String> {
+    let is_in_trash = list(admin).await.ok()?.iter().any(|entry| entry.topic == name);
+    is_in_trash.then(|| format!("it was deleted; `thalweg trash restore {name}` brings it back"))
+}
+
+/// Replaces the advice to create an unknown topic, if that topic can be restored.
+pub async fn suggest_restore(admin: &Admin, name: &str, failure: Failure) -> Failure {
+    if failure.kind() != FailureKind::Refused(ErrorCode::UnknownTopic) {
+        return failure;
+    }
+    let Some(hint) = restore_hint(admin, name).await else { return failure };
+    failure.map_text(|text| format!("{}\n  hint: {hint}", text.lines().next().unwrap_or_default()))
+}
+
 /// Java's producer keeps the id of the newer topic for minutes, and librdkafka's and franz-go's
-/// producers fail for good.
+/// idempotent producers fail for good.
 fn displacement_note(topic: &str, displaced: &str) -> String {
     format!(
         "note: restart the producers of topic {topic} now. Until then they fail, or go on writing to {displaced}"

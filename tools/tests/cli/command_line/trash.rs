@@ -1,6 +1,7 @@
 //! Deleted topics are listed, restored and purged, and a deletion says whether it can be undone.
 
 use serde_json::{Value, json};
+use thalweg_harness::member::Member;
 use thalweg_harness::{Broker, Ran, until_blocking};
 
 use super::broker;
@@ -113,6 +114,20 @@ fn newer_topic_of_the_name_needs_a_choice() {
 }
 
 #[test]
+fn refusal_because_of_a_group_also_names_the_choice() {
+    let (_folder, broker) = broker();
+    create(&broker, "orders", "first\n");
+    run(&broker, "topic delete orders --yes").good();
+    create(&broker, "orders", "second\n");
+    let member = Member::start(&broker, "orders", "billing", &["--from", "beginning"]);
+    member.wait_for("record", |output| !output.out.is_empty());
+
+    run(&broker, "trash restore orders").failed(1, &["has members", "--displace NAME"]);
+    let chosen = run(&broker, "trash restore orders --displace new").failed(1, &["has members"]);
+    assert!(!chosen.stderr.contains("--displace NAME"), "{chosen:?}");
+}
+
+#[test]
 fn pattern_restores_and_purges_topics_by_their_prefix() {
     let (_folder, broker) = broker();
     run(&broker, "topic create team.a team.b teams other --partitions 1").good();
@@ -127,6 +142,7 @@ fn pattern_restores_and_purges_topics_by_their_prefix() {
     assert_eq!(listed(&broker, "topic"), [json!("other"), json!("teams")]);
     assert_eq!(run(&broker, "trash purge * --yes --output json").good().json_lines().len(), 2);
     assert!(listed(&broker, "topic").is_empty());
+    run(&broker, "trash purge * --yes").failed(1, &["no topic that you may see"]);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
-use thalweg_operations::schemas;
+use thalweg_operations::{schemas, trash};
 
 use super::frame::{Tab, frame};
 use super::search::Search;
@@ -64,7 +64,11 @@ async fn page(
         }
         return Ok(frame(&viewer, &name, tab, &mirror));
     }
-    let topic = viewer.client.admin().describe_topic(&name).await?;
+    let admin = viewer.client.admin();
+    let topic = match admin.describe_topic(&name).await {
+        Ok(topic) => topic,
+        Err(error) => return Err(trash::suggest_restore(&admin, &name, error.into()).await.into()),
+    };
     let body = match tab {
         Tab::Records => {
             let search = Search { q, by, from, until, partition, columns, ..Search::default() };
