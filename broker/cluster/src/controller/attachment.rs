@@ -334,16 +334,16 @@ fn adopt(
     plan.add(vec![TopicsGone { topics }.into(), HeadsChanged { heads, pending_markers }.into()])
 }
 
+/// Judges whether a topic that only the catalog has can get its name.
+pub(super) fn name_verdict(image: &Image, name: &str) -> Verdict {
+    let taken = Finding::new(codes::NAME_TAKEN, Subject::Topic(name.to_owned()));
+    Verdict::from_iter(image.topic_named(name).is_some().then_some(taken))
+}
+
 /// The topic without partitions.
 fn empty_topic(image: &Image, stored: &Topic) -> Result<Record, Refusal> {
     let name = stored.name.clone();
-    if image.topic_named(name.as_str()).is_some() {
-        let reason = format!(
-            "its catalog has a topic {name}, and so has this cluster, with another id; delete this cluster's topic first, \
-             after saving its records with `thalweg consume --format json`"
-        );
-        return Err(Refusal::Attach { reason });
-    }
+    rule_on_attach(&name_verdict(image, name.as_str()), &[])?;
     let created = TopicCreated {
         topic: stored.id,
         name,

@@ -77,6 +77,12 @@ codes! {
         "; check tiering.url and try again. If the store has lost that catalog, use \
          --ignore-catalog";
 
+    /// Both clusters have created a topic of this name. An attach cannot merge two topics.
+    NAME_TAKEN = "name-taken", Lost, Refuse,
+        "its catalog has a topic {subjects}, and so has this cluster, with another id",
+        "; delete this cluster's topic first, after saving its records with `thalweg consume \
+         --format json`";
+
     /// Two drills, or two copies of a disk, have written other records in the same leader epoch. A
     /// leader compares only epochs, so the disks and the store would keep differing.
     CONFLICT = "conflict", Lost, Refuse,

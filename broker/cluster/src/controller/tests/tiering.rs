@@ -12,7 +12,7 @@ use thalweg_verdicts::table::attach;
 
 use super::topics::alter;
 use super::{Cluster, at, id, new_topic, registration, report, restored};
-use crate::controller::attachment::catalog_verdict;
+use crate::controller::attachment::{catalog_verdict, name_verdict};
 use crate::controller::{NewTopic, TopicChange, recover, removal, replicas};
 use crate::log::stored::encode_snapshot;
 use crate::metadata::entry_id::EntryId;
@@ -392,6 +392,13 @@ fn foreign_catalog_is_neither_outdated_nor_given_up() {
     assert_eq!(codes(3, true), [attach::IGNORED_STORE]);
     assert!(codes(3, false).is_empty());
     assert!(codes(2, true).is_empty(), "the cluster knows its own catalog");
+}
+
+#[test]
+fn topic_of_the_catalog_needs_a_free_name() {
+    let cluster = tiered();
+    assert_eq!(name_verdict(&cluster.image, "t").codes(), [attach::NAME_TAKEN]);
+    assert!(name_verdict(&cluster.image, "other").codes().is_empty());
 }
 
 #[test]
