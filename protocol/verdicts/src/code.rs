@@ -24,7 +24,7 @@ pub enum Handling {
 
 /// A kind of finding.
 ///
-/// The sentence and the remedy are templates. `{subjects}` stands for the subjects of the findings,
+/// The texts of the message are templates. `{subjects}` stands for the subjects of the findings,
 /// and any other `{name}` for a [detail](crate::Finding::with).
 #[derive(Debug, PartialEq, Eq)]
 pub struct Code {
@@ -39,15 +39,19 @@ pub struct Code {
     /// The advice to the user. It follows the sentence directly, so it begins with its own
     /// punctuation. It is empty if there is nothing to do.
     pub remedy: &'static str,
+    /// The whole message once the user has given the accepting option. It is empty if the sentence
+    /// is true for a step that goes on, too.
+    pub accepted: &'static str,
 }
 
 /// Declares the codes of one command, and lists them in `ALL`. A row has the meaning, the constant,
-/// the name, the certainty, the handling, the sentence and the remedy.
+/// the name, the certainty, the handling, the sentence, the remedy, and optionally the message for
+/// an accepted finding.
 macro_rules! codes {
     ($(
         $(#[doc = $meaning:literal])+
         $constant:ident = $name:literal, $certainty:ident, $handling:ident $(($option:expr))?,
-            $sentence:expr, $remedy:expr;
+            $sentence:expr, $remedy:expr $(, accepted: $accepted:literal)?;
     )*) => {
         $(
             $(#[doc = $meaning])+
@@ -58,6 +62,7 @@ macro_rules! codes {
                 handling: $crate::Handling::$handling $(($option))?,
                 sentence: $sentence,
                 remedy: $remedy,
+                accepted: concat!($($accepted)?),
             };
         )*
 

@@ -35,12 +35,19 @@ impl Finding {
         self.message_about(&self.subject.to_string(), &[])
     }
 
-    /// Leaves out a remedy that advises the accepting option, if the user has given that option.
+    /// If the user has given the accepting option, prefers the code's message for that case, and
+    /// leaves out a remedy that advises the option.
     pub(crate) fn message_about(&self, subjects: &str, given_options: &[&str]) -> String {
-        let Code { sentence, remedy, handling, .. } = *self.code;
-        let is_followed = matches!(handling, Handling::RefuseWithout(option)
-            if given_options.contains(&option) && remedy.contains(option));
-        let template = [sentence, if is_followed { "" } else { remedy }].concat();
+        let Code { sentence, remedy, accepted, handling, .. } = *self.code;
+        let given = match handling {
+            Handling::RefuseWithout(option) if given_options.contains(&option) => Some(option),
+            _ => None,
+        };
+        let template = match given {
+            Some(_) if !accepted.is_empty() => accepted.to_owned(),
+            Some(option) if remedy.contains(option) => sentence.to_owned(),
+            _ => [sentence, remedy].concat(),
+        };
         fill(&template, |name| if name == "subjects" { Some(subjects) } else { self.detail(name) })
     }
 

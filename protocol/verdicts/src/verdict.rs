@@ -159,6 +159,14 @@ mod tests {
     }
 
     #[test]
+    fn accepted_finding_has_its_own_message() {
+        const ACCEPTED: &Code = &Code { accepted: "the step gives up {subjects}", ..*sample::LOST };
+        let verdict = Verdict::from_iter([Finding::new(ACCEPTED, Subject::Everything)]);
+        assert_eq!(verdict.rule(&[]).refusals, ["the step loses everything; save them"]);
+        assert_eq!(verdict.rule(&["--force"]).warnings, ["the step gives up everything"]);
+    }
+
+    #[test]
     fn failed_check_is_a_finding() {
         let mut verdict = Verdict::default();
         assert_eq!(verdict.checked(sample::UNCHECKED, records(0), Ok::<_, &str>(1)), Some(1));

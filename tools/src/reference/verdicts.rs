@@ -54,7 +54,10 @@ fn entry(code: &Code) -> String {
     };
     let name = code.name;
     let message = [code.sentence, code.remedy].concat();
-    let message = prose(&message.replace("\n  hint:", "; hint:"));
+    let mut message = prose(&message.replace("\n  hint:", "; hint:"));
+    if !code.accepted.is_empty() {
+        message = format!("{message}\n\nWith the option:\n\n> {}", prose(code.accepted));
+    }
     let meaning = prose(code.meaning);
     format!("\n### `{name}`\n\n> {message}\n\n**{certainty}. {handling}** {meaning}\n")
 }
@@ -82,6 +85,7 @@ fn repeated_name_and_unknown_option_are_found() {
         handling: Handling::RefuseWithout("--force"),
         sentence: "the step loses {subjects}",
         remedy: "",
+        accepted: "",
     };
     let with_option = |long: &'static str| Command::new("step").arg(Arg::new(long).long(long));
     assert_eq!(mistakes(&[&code], &with_option("force")), [""; 0]);

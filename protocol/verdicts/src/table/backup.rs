@@ -46,32 +46,42 @@ codes! {
     MISSING_TOPIC = "missing-topic", Lost, RefuseWithout(PRUNE),
         "the backup would lose {topics} that the cluster has deleted or that this run leaves out: \
          {subjects}",
-        KEEP_OR_PRUNE;
+        KEEP_OR_PRUNE,
+        accepted: "this run gives up {topics} that the cluster has deleted or that the run leaves \
+         out: {subjects}";
 
     /// A topic has fewer partitions than in the backup, as after a start from an older data folder.
     MISSING_PARTITION = "missing-partition", Lost, RefuseWithout(PRUNE),
         "the backup would lose partitions of topic {topic} that the cluster has lost",
-        KEEP_OR_PRUNE;
+        KEEP_OR_PRUNE,
+        accepted: "this run gives up partitions of topic {topic} that the cluster has lost";
 
     /// The backup has users, but this run has `--without-users`, or the cluster has no security.
     MISSING_USERS = "missing-users", Lost, RefuseWithout(PRUNE),
-        "the backup would lose its users, ACLs and quotas", KEEP_OR_PRUNE;
+        "the backup would lose its users, ACLs and quotas", KEEP_OR_PRUNE,
+        accepted: "this run gives up the backup's users, ACLs and quotas";
 
     /// The backup has a group that the user of this run may not see.
     HIDDEN_GROUP = "hidden-group", Lost, RefuseWithout(PRUNE),
         "the backup would lose {groups} for which this user lacks the right describe: {subjects}",
-        KEEP_OR_PRUNE;
+        KEEP_OR_PRUNE,
+        accepted: "this run gives up {groups} for which this user lacks the right describe: \
+         {subjects}";
 
     /// The backup has settings of the cluster, which the user of this run may not read.
     HIDDEN_SETTINGS = "hidden-settings", Lost, RefuseWithout(PRUNE),
         "the backup would lose the cluster's settings, for which this user lacks the right \
          describe-configs",
-        KEEP_OR_PRUNE;
+        KEEP_OR_PRUNE,
+        accepted: "this run gives up the cluster's settings, for which this user lacks the right \
+         describe-configs";
 
     /// The backup has the whole history of a tiered topic, and this run has `--without-remote`.
     DROPPED_HISTORY = "dropped-history", Lost, RefuseWithout(PRUNE),
         "the backup would lose the older records of {topics} with --without-remote: {subjects}",
-        KEEP_OR_PRUNE;
+        KEEP_OR_PRUNE,
+        accepted: "this run gives up the older records of {topics} with --without-remote: \
+         {subjects}";
 
     /// A committed transaction has not reached all its partitions within `--timeout`. A restore
     /// aborts it in the other partitions. Update the backup again.
@@ -114,7 +124,8 @@ codes! {
     LOST_RECORDS = "lost-records", Lost, RefuseWithout(PRUNE),
         "{partition}: the backup has records that the cluster has lost",
         ", so it was not changed\n  hint: back up into a new folder to keep them, or give them up \
-         with --prune";
+         with --prune",
+        accepted: "{partition}: this run gives up the backup's records that the cluster has lost";
 
     /// The end of the copy could not be read in the log, so the run has appended to the copy
     /// unchecked. If a broker has started from an older data folder, begin a new backup.
@@ -135,7 +146,9 @@ codes! {
     LAST_COPY = "last-copy", Unknown, RefuseWithout(PRUNE),
         "{partition}: the backup may have the last intact copy of offsets {first} to {last}, \
          which this run would replace",
-        KEEP_OR_PRUNE;
+        KEEP_OR_PRUNE,
+        accepted: "{partition}: this run gives up offsets {first} to {last}, of which the backup \
+         may have the last intact copy";
 
     /// A run with `--skip-damaged` has left out these records, and no update adds them.
     /// `backup verify` and `backup restore` repeat this warning.

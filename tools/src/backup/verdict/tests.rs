@@ -4,6 +4,7 @@ mod random;
 
 use thalweg_broker::config::REMOTE_STORAGE_ENABLE;
 use thalweg_protocol::batch::HEADER_BYTES;
+use thalweg_verdicts::Handling;
 use thalweg_verdicts::table::backup::PRUNE;
 
 use super::*;
@@ -140,6 +141,14 @@ fn missing_topics_and_partitions_need_prune() {
     assert!(verdict.names_record("t1", 1, 0) && !verdict.names_record("t1", 0, 0));
     assert_eq!(verdict.rule(&[]).refusals.len(), 2);
     assert_eq!(verdict.rule(&[PRUNE]).warnings.len(), 2);
+}
+
+#[test]
+fn each_loss_that_prune_accepts_is_stated_as_a_fact() {
+    let pruned = backup::ALL.iter().filter(|code| code.handling == Handling::RefuseWithout(PRUNE));
+    for code in pruned {
+        assert!(code.accepted.contains("this run gives up"), "{}", code.name);
+    }
 }
 
 #[test]

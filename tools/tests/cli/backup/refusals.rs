@@ -142,8 +142,11 @@ fn deleted_topic_leaves_the_backup_only_with_prune() {
     site.run("topic create other").good();
     site.run("backup create backup").failed(1, &["would lose 1 topic"]);
     assert_eq!(values(&site.restored("copy"), "events"), "one\ntwo\n");
-    let pruned =
-        site.run("backup create backup --prune --topic events --output json").good().json();
+    let pruned = site.run("backup create backup --prune --topic events --output json").good();
+    // The note about the earlier state follows the replacement of the manifest.
+    let (before, _) = pruned.stderr.split_once("note: until").unwrap();
+    assert!(before.contains("warning: this run gives up 1 topic"), "{pruned:?}");
+    let pruned = pruned.json();
     assert_eq!((&pruned["topics"], site.segments().len()), (&1.into(), 1));
     site.run("backup create backup --topic events --drop-earlier").good();
     assert_eq!(site.segments().len(), 0);
