@@ -143,17 +143,26 @@ fn show(report: &RedriveReport, console: &mut Console) -> Result<(), Failure> {
     if console.is_json() {
         console.json(report)?;
     } else {
-        for sentence in &report.summary {
-            console.heading(sentence)?;
+        for line in &report.summary {
+            if RedriveReport::is_command(line) {
+                show_command(line, console)?;
+            } else {
+                console.heading(line)?;
+            }
         }
         for stranded in &report.stranded {
             console.heading(&stranded.message)?;
             for command in &stranded.commands {
-                // A wrapped command could not be copied.
-                writeln!(console.out(), "  {}", values::printable(command))?;
+                show_command(command, console)?;
             }
         }
     }
     console.flush()?;
     report.check()
+}
+
+/// Indents the command, and keeps it on one line: a wrapped command could not be copied.
+fn show_command(command: &str, console: &mut Console) -> Result<(), Failure> {
+    writeln!(console.out(), "  {}", values::printable(command))?;
+    Ok(())
 }

@@ -181,7 +181,9 @@ fn gone_original_leads_to_republish() {
     let command = report.lines().last().unwrap().trim();
     assert_eq!(command, "thalweg republish dlq.mail 0/0 0/1 --to jobs --as-jobs");
     let repeated = run(&broker, "queue redrive mail --all").good().stdout;
-    assert!(repeated.contains(command), "{repeated}");
+    for output in [&report, &repeated] {
+        assert!(output.ends_with(&format!("\n  {command}\n")), "{output}");
+    }
     run(&broker, command.strip_prefix("thalweg").unwrap()).good();
     let jobs = take(&broker, 3);
     assert!(jobs.iter().all(|job| job["headers"] == json!([])), "{jobs:?}");

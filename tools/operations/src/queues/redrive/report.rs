@@ -16,6 +16,8 @@ use crate::failure_kind::FailureKind;
 use crate::publish::REPUBLISHED_MAX;
 use crate::values::{count, shell_word};
 
+const REPUBLISH: &str = "thalweg republish";
+
 /// The result of a redrive. Each of its `jobs` is counted in `redriven`, `repeated`, `unfinished`,
 /// `stranded` or `remaining`.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
@@ -86,7 +88,7 @@ impl StrandedLetters {
 fn republish_commands(ledger: &Ledger, letters: &ByJob, topic: &str) -> Vec<String> {
     let command = |chunk: &[String]| {
         format!(
-            "thalweg republish {} {} --to {} --as-jobs",
+            "{REPUBLISH} {} {} --to {} --as-jobs",
             shell_word(&ledger.letter_topic),
             chunk.join(" "),
             shell_word(topic)
@@ -132,6 +134,11 @@ impl RedriveReport {
             report.summary.extend(republish_commands(ledger, letters, topic));
         }
         Ok(report)
+    }
+
+    /// Whether this line of the summary is a command to copy, and no sentence.
+    pub fn is_command(line: &str) -> bool {
+        line.starts_with(REPUBLISH)
     }
 
     /// The first sentences of the summary.

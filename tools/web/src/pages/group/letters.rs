@@ -161,9 +161,8 @@ fn command<'a>(group: &'a str, request: &RedriveRequest) -> CommandLine<'a> {
 
 fn result(report: &RedriveReport) -> Markup {
     let tone = if report.redriven > 0 { Tone::Good } else { Tone::Plain };
-    let summary: Vec<_> = report.summary.iter().map(|line| sentence(line)).collect();
     html! {
-        div #done role="status" { (ui::notice(tone, &ui::prose(&summary.join(" ")))) }
+        div #done role="status" { (ui::notice(tone, &summary(&report.summary))) }
         @for problem in &report.problems { (ui::notice(Tone::Warn, &ui::prose(&sentence(problem)))) }
         @for stranded in &report.stranded {
             div.stranded { (ui::notice(Tone::Warn, &html! {
@@ -172,6 +171,17 @@ fn result(report: &RedriveReport) -> Markup {
             })) }
         }
     }
+}
+
+/// Joins the sentences, and gives each command a line of its own.
+fn summary(lines: &[String]) -> Markup {
+    let is_sentence = |line: &str| !RedriveReport::is_command(line);
+    let parts = lines.chunk_by(|line, next| is_sentence(line) && is_sentence(next));
+    let markup = |part: &[String]| match part {
+        [command] if !is_sentence(command) => html! { div { code { (ui::name(command)) } } },
+        _ => ui::prose(&part.iter().map(|line| sentence(line)).collect::<Vec<_>>().join(" ")),
+    };
+    html! { @for part in parts { (markup(part)) } }
 }
 
 /// Empty if letters with any reason are listed.

@@ -185,6 +185,8 @@ fn job_lost_after_a_redrive_leads_to_its_letter() {
     let summary = RedriveReport::of(&repeated(1, Some(4))).unwrap().summary;
     assert!(summary[2].starts_with("the queue has 1 lost job"), "{summary:?}");
     assert_eq!(summary[3], "thalweg republish dead 0/3 --to jobs --as-jobs");
+    let commands: Vec<_> = summary.iter().map(|line| RedriveReport::is_command(line)).collect();
+    assert_eq!(commands, [false, false, false, true]);
 }
 
 #[test]
