@@ -20,6 +20,9 @@ use thalweg_protocol::native::SCHEMAS_TOPIC;
 /// Topics that begin like this usually belong to the source's own machinery.
 const RESERVED_PREFIXES: [&str; 3] = ["__", "_confluent", "_redpanda"];
 
+/// All characters that the name of a topic may have.
+const NAME_CHARACTERS: &str = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+
 /// A regular expression that must match the whole name of a topic.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
@@ -40,7 +43,14 @@ impl NamePattern {
         patterns.iter().any(|pattern| pattern.whole.is_match(name))
     }
 
-    fn matches_everything(&self) -> bool {
+    /// Whether the pattern leaves out no topic, as far as samples of names can tell.
+    pub(crate) fn matches_all_names(&self) -> bool {
+        let mut samples = NAME_CHARACTERS.split_inclusive(|_: char| true).chain([NAME_CHARACTERS]);
+        samples.all(|name| self.whole.is_match(name))
+    }
+
+    /// Whether the pattern is a bare `.*` or `.+`.
+    fn is_wildcard(&self) -> bool {
         matches!(self.text.trim_start_matches('^').trim_end_matches('$'), ".*" | ".+")
     }
 }
@@ -103,7 +113,7 @@ impl Choice {
             Selection::Excluded
         } else if !is_named {
             Selection::Unnamed
-        } else if is_reserved && naming.all(NamePattern::matches_everything) {
+        } else if is_reserved && naming.all(NamePattern::is_wildcard) {
             Selection::Reserved
         } else {
             Selection::Selected

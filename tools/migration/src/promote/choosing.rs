@@ -23,14 +23,19 @@ pub struct Wanted {
 }
 
 impl Wanted {
-    pub(super) const fn is_all(&self) -> bool {
+    /// Whether all topics are meant, apart from the excluded topics.
+    pub(super) fn is_all(&self) -> bool {
+        self.names_nothing() || self.patterns.iter().any(NamePattern::matches_all_names)
+    }
+
+    const fn names_nothing(&self) -> bool {
         self.names.is_empty() && self.patterns.is_empty()
     }
 
     pub(crate) fn has(&self, topic: &str) -> bool {
         let is_named = self.names.iter().any(|name| name == topic)
             || NamePattern::any_matches(&self.patterns, topic);
-        (self.is_all() || is_named) && !NamePattern::any_matches(&self.excluded, topic)
+        (self.names_nothing() || is_named) && !NamePattern::any_matches(&self.excluded, topic)
     }
 }
 

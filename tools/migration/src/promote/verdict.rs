@@ -67,9 +67,8 @@ impl Audited<'_> {
                     (!wanted.has(topic)).then(|| as_warning(finding))
                 }
                 Subject::Everything if finding.code == verify::HIDDEN => Some(finding.clone()),
-                // A pattern for all topics also matches the empty name.
                 Subject::Everything | Subject::Other(_) => {
-                    (wanted.is_all() || wanted.has("")).then(|| as_warning(finding))
+                    wanted.is_all().then(|| as_warning(finding))
                 }
             });
         }

@@ -69,6 +69,25 @@ fn groups_prevent_any_promotion_and_acls_none() {
 }
 
 #[test]
+fn only_a_pattern_for_all_topics_warns_of_acls() {
+    let acl = Finding::new(verify::ACL_MISSING, Subject::Other("shop".to_owned())).with("acl", "");
+    let audit = Verdict::from_iter([acl]);
+    let inventory = Inventory::default();
+    let judge = |pattern: &str| {
+        let wanted =
+            Wanted { patterns: vec![NamePattern::parse(pattern).unwrap()], ..Wanted::default() };
+        Audited { wanted: &wanted, topics: &[], inventory: &inventory, audit: &audit }
+            .before_promotion()
+    };
+    for all in [".*", ".+", "^.*$", "(.*)", "orders|.*", r"[\w.-]+"] {
+        assert_codes(judge(all), &[promote::OTHER_DIFFERENCE]);
+    }
+    for some in ["shop-.*", "(orders)?", "[a-z]*", "."] {
+        assert_codes(judge(some), &[]);
+    }
+}
+
+#[test]
 fn each_inexact_group_has_its_reason() {
     assert_codes(inexact_groups(None), &[promote::GROUPS_SKIPPED]);
     let topic = || "users".to_owned();
