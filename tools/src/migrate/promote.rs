@@ -10,7 +10,7 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_migration::{
     Choice, NamePattern, Notes, PromoteOptions, Promoted, Wanted, choose_mirrors, fail_over,
-    failover_risks, promote,
+    promote, promotion_risks,
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::migration::MirrorStatus;
@@ -117,7 +117,7 @@ fn names(topics: &[String]) -> String {
 
 fn question(mirrors: &[MirrorStatus], is_forced: bool) -> String {
     let topics = names(&mirrors.iter().map(|it| it.topic.clone()).collect::<Vec<_>>());
-    let warnings = if is_forced { failover_risks(mirrors) } else { Vec::new() };
+    let warnings = promotion_risks(mirrors, is_forced);
     let mut lines: Vec<_> = warnings.iter().map(|text| format!("warning: {text}")).collect();
     lines.push(format!(
         "The copying of {topics} ends for good, and producers can write here. Promote?"

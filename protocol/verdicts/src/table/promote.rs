@@ -50,11 +50,13 @@ codes! {
     /// The audit after the promotion has failed. Run `migrate verify`.
     STATUS_OUTDATED = "status-outdated", Unknown, Warn,
         "`thalweg migrate status` may be outdated: {cause}", "";
-    /// The seal takes one offset. Other clients skip it.
+    /// This control record, the seal, takes one offset. The other tested clients skip it. The
+    /// command does not know which partitions get a seal, so every promotion has this warning.
     SEAL = "seal", Proven, Warn,
-        "partitions that had idempotent producers now end with a control record; the Reader of \
-         kafka-go returns it as a message, as it does the markers of transactions",
-        "";
+        "a promotion appends a control record to each partition that had idempotent producers; as \
+         with the markers of transactions, rskafka 0.6 fails at that record, and the Reader of \
+         kafka-go returns it as a message",
+        "; move consumers that use rskafka to another client";
     /// The topics are writable, but a copier would not remember that after their deletion.
     UNRECORDED = "unrecorded", Proven, Warn,
         "the promotion is not recorded until a copier runs: {cause}", "";

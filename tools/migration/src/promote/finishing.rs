@@ -20,7 +20,7 @@ use thalweg_verdicts::{Ruling, Verdict};
 use tokio::time::timeout;
 
 use super::verdict::{
-    Aftermath, Audited, LastLook, after_promotion, consequences, failover, last_audit,
+    Aftermath, Audited, LastLook, after_promotion, consequences, failover, foreseen, last_audit,
     stored_findings,
 };
 use super::waiting::{PromoteOptions, Ready, await_readiness};
@@ -61,9 +61,9 @@ impl Promoted {
     }
 }
 
-/// The warnings that are known before a failover.
-pub fn failover_risks(mirrors: &[MirrorStatus]) -> Vec<String> {
-    failover(mirrors).rule(FORCED).warnings
+/// The warnings that are known before a promotion. `is_forced` makes it a failover.
+pub fn promotion_risks(mirrors: &[MirrorStatus], is_forced: bool) -> Vec<String> {
+    foreseen(mirrors, is_forced).rule(FORCED).warnings
 }
 
 /// Promotes without a look at the source.

@@ -9,5 +9,5 @@ mod verdict;
 mod waiting;
 
 pub use choosing::{Wanted, choose_mirrors};
-pub use finishing::{Promoted, fail_over, failover_risks, promote};
+pub use finishing::{Promoted, fail_over, promote, promotion_risks};
 pub use waiting::PromoteOptions;

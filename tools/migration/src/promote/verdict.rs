@@ -204,6 +204,13 @@ pub(super) fn consequences(mirrors: &[MirrorStatus], aftermath: Aftermath) -> Ve
     verdict
 }
 
+/// The findings that are known before the confirmation.
+pub(super) fn foreseen(mirrors: &[MirrorStatus], is_forced: bool) -> Verdict {
+    let mut verdict = if is_forced { failover(mirrors) } else { Verdict::default() };
+    verdict.add(Finding::new(promote::SEAL, Subject::Everything));
+    verdict
+}
+
 /// The losses of a failover, as far as the copier's reports tell them.
 pub(super) fn failover(mirrors: &[MirrorStatus]) -> Verdict {
     let lag = describe_lag(mirrors);

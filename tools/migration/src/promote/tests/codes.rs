@@ -12,8 +12,8 @@ use crate::inventory::Inventory;
 use crate::options::{NamePattern, Scope};
 use crate::promote::Wanted;
 use crate::promote::verdict::{
-    Aftermath, Audited, LastLook, after_promotion, consequences, failover, inexact_groups,
-    last_audit, stored_findings, unproven_ends,
+    Aftermath, Audited, LastLook, after_promotion, consequences, failover, foreseen,
+    inexact_groups, last_audit, stored_findings, unproven_ends,
 };
 use crate::rounds::Shortfall;
 use crate::tests::{FIRST, add_mirror, add_source, assert_codes};
@@ -123,6 +123,15 @@ fn source_that_is_silent_afterwards_hides_no_loss() {
 
 fn status(topic: &str) -> MirrorStatus {
     MirrorStatus::of(topic, "kafka", 1, &[])
+}
+
+#[test]
+fn seal_is_announced_before_any_promotion() {
+    let mirrors = [status("orders")];
+    assert_codes(foreseen(&mirrors, true), &[promote::FAILOVER, promote::SEAL]);
+    let planned = foreseen(&mirrors, false);
+    assert!(planned.rule(&[]).warnings[0].contains("rskafka 0.6 fails"));
+    assert_codes(planned, &[promote::SEAL]);
 }
 
 #[test]
