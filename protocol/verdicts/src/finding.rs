@@ -25,6 +25,12 @@ impl Finding {
         self
     }
 
+    /// The same subject and details under the code of another command.
+    #[must_use]
+    pub fn under(&self, code: &'static Code) -> Self {
+        Self { code, ..self.clone() }
+    }
+
     pub fn detail(&self, name: &str) -> Option<&str> {
         let found = self.details.iter().find(|(own_name, _)| *own_name == name);
         found.map(|(_, value)| value.as_str())

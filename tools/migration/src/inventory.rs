@@ -17,6 +17,8 @@ use thalweg_operations::migration::{
 use thalweg_operations::{Failure, FailureKind};
 use thalweg_protocol::mirror::{EPOCHS_SKIPPED, MIRROR_END_EPOCH, MIRROR_SOURCE};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_verdicts::Code;
+use thalweg_verdicts::table::rescue;
 
 use crate::options::{Scope, Selection};
 use crate::promotions::PromotedTopic;
@@ -181,22 +183,17 @@ impl Inventory {
     }
 
     /// The reason to doubt that the source's topic is the origin of the promoted topic.
-    pub(crate) fn replacement(&self, name: &str) -> Option<&'static str> {
+    pub(crate) fn replacement(&self, name: &str) -> Option<&'static Code> {
         let (_, Role::Promoted(end_epoch)) = self.targets.get(name)? else { return None };
         let theirs = self.sources.get(name)?;
         // A mirror's leader epochs begin far above those of its origin.
         // This also covers the promotions of release 0.3.0, which has not stored the source's id.
         let epoch_min = end_epoch.get().saturating_add(EPOCHS_SKIPPED);
         if theirs.partitions.iter().filter_map(|it| it.epoch).any(|it| it.get() >= epoch_min) {
-            return Some(
-                "the source's topic seems to be a former mirror of this cluster, as after a \
-                 fail-back, so its records may have come from here",
-            );
+            return Some(rescue::FORMER_MIRROR);
         }
         let is_same = self.promoted.get(name)?.copied.belong_to(theirs);
-        (!is_same).then_some(
-            "the source's topic was created again or restored, so its records may be here already",
-        )
+        (!is_same).then_some(rescue::OTHER_TOPIC)
     }
 
     /// Lists the target's topics again, and describes those that are new.

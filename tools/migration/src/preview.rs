@@ -11,6 +11,7 @@ use thalweg_client::{Admin, Offset, TopicId};
 use thalweg_operations::migration::Subject;
 use thalweg_operations::{Failure, values};
 use thalweg_protocol::batch::BatchReader;
+use thalweg_verdicts::Finding;
 
 use crate::audit::run_audit;
 use crate::inventory::{Action, Inventory, Origin, Role, new_mirror, of_source, source_groups};
@@ -221,8 +222,11 @@ impl Planning<'_> {
 
     async fn access(&mut self) -> Result<(), Failure> {
         let Preview { warnings, acls, quotas, .. } = &mut self.preview;
-        let theirs = Rules::of_source(self.source, &self.options.scope, warnings).await?;
-        if Rules::of_target(self.admin, &theirs, warnings).await?.is_some() {
+        let mut omissions = Vec::new();
+        let theirs = Rules::of_source(self.source, &self.options.scope, &mut omissions).await?;
+        let ours = Rules::of_target(self.admin, &theirs, &mut omissions).await?;
+        warnings.extend(omissions.iter().map(Finding::message));
+        if ours.is_some() {
             (*acls, *quotas) = theirs.counts();
             warnings.extend(theirs.missing_logins(self.admin).await?);
         }

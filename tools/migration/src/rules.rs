@@ -15,6 +15,8 @@ use thalweg_client::access::{
 use thalweg_client::{AccessChange, Admin, AdminError, ErrorCode};
 use thalweg_operations::migration::Entry;
 use thalweg_operations::{Failure, values};
+use thalweg_verdicts::table::verify;
+use thalweg_verdicts::{Code, Finding, Subject};
 
 use crate::inventory::{Action, of_source};
 use crate::options::Scope;
@@ -73,7 +75,7 @@ impl Rules {
     pub(crate) async fn of_source(
         source: &Source,
         scope: &Scope,
-        warnings: &mut Vec<String>,
+        warnings: &mut Vec<Finding>,
     ) -> Result<Self, Failure> {
         let mut rules = Self::default();
         if !scope.skips_acls() {
@@ -89,7 +91,7 @@ impl Rules {
     pub(crate) async fn of_target(
         admin: &Admin,
         source: &Self,
-        warnings: &mut Vec<String>,
+        warnings: &mut Vec<Finding>,
     ) -> Result<Option<Self>, Failure> {
         let listed = async {
             let mut rules = Self::default();
@@ -104,17 +106,17 @@ impl Rules {
         };
         match listed.await {
             Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => {
-                warnings.extend((source.counts() != (0, 0)).then(|| {
-                    format!(
-                        "the source has {}, but the target is open and takes none; after \
-                         `thalweg security init`, a run with --once --follow-access adds them",
-                        source.summary()
-                    )
-                }));
+                warnings.extend(source.untaken_by_open_target());
                 Ok(None)
             }
             rules => Ok(Some(rules.map_err(|error| with_hint(error.into()))?)),
         }
+    }
+
+    /// The warning that an open target takes none of these rules, if there are any.
+    pub(crate) fn untaken_by_open_target(&self) -> Option<Finding> {
+        (self.counts() != (0, 0))
+            .then(|| about_rules(verify::TARGET_OPEN).with("rules", self.summary()))
     }
 
     /// The numbers of ACLs and of quotas.
@@ -207,22 +209,30 @@ fn by_entity(quotas: Vec<Quota>) -> BTreeMap<(QuotaEntity, QuotaKey), QuotaValue
 }
 
 /// The listed items; `None`, with a warning, if the source refuses the list for good.
-fn shown<T>(
+pub(crate) fn shown<T>(
     listed: Result<Described<T>, SourceError>,
     things: &str,
-    warnings: &mut Vec<String>,
+    warnings: &mut Vec<Finding>,
 ) -> Result<Option<Vec<T>>, Failure> {
+    let finding = |code| about_rules(code).with("things", things);
     match listed {
         Ok(Described { items, left_out }) => {
-            warnings.extend(left_out);
+            for omission in left_out {
+                warnings.push(finding(verify::ACL_UNSUPPORTED).with("omission", omission));
+            }
             Ok(Some(items))
         }
         Err(error) if error.is_retriable() => Err(of_source(&error)),
         Err(error) => {
-            warnings.push(format!("the source's {things} are left out: {error}"));
+            warnings.push(finding(verify::ACLS_UNCOMPARED).with("cause", error));
             Ok(None)
         }
     }
+}
+
+/// A finding that concerns no single user.
+fn about_rules(code: &'static Code) -> Finding {
+    Finding::new(code, Subject::Other(String::new()))
 }
 
 pub(crate) fn with_hint(failure: Failure) -> Failure {

@@ -21,7 +21,10 @@ use thalweg_base::config::{
 use thalweg_client::{AdminError, DescribedTopic, ErrorCode};
 use thalweg_protocol::mirror::MIRROR_SETTINGS;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_verdicts::Finding;
+use thalweg_verdicts::table::verify;
 
+use crate::findings::about_topic;
 use crate::source::Setting;
 
 const CLEANUP_POLICY: &str = "cleanup.policy";
@@ -233,22 +236,21 @@ impl Settings {
         changes
     }
 
-    pub(crate) fn warnings(&self, topic: &str) -> Vec<String> {
-        let mut warnings = Vec::new();
+    /// The findings about the source's settings that the mirror does not get.
+    pub(crate) fn omissions(&self, topic: &str) -> Vec<Finding> {
+        let mut omissions = Vec::new();
         if !self.left_out.is_empty() {
-            warnings.push(format!(
-                "topic {topic}: these settings are not copied, because they are unknown here or \
-                 belong to the source's brokers: {}; `thalweg topic alter` sets those that you want",
-                self.left_out.join(", ")
-            ));
+            let finding = about_topic(verify::SETTINGS_NOT_COPIED, topic);
+            omissions.push(finding.with("settings", self.left_out.join(", ")));
         }
         if self.loses_validation {
-            warnings.push(format!(
-                "topic {topic}: its validation of schemas is not copied, because {SCHEMAS_TOPIC} is \
-                 not; run `thalweg schema import`, and then switch it on with `thalweg topic alter`"
-            ));
+            omissions.push(about_topic(verify::VALIDATION_NOT_COPIED, topic));
         }
-        warnings
+        omissions
+    }
+
+    pub(crate) fn warnings(&self, topic: &str) -> Vec<String> {
+        self.omissions(topic).iter().map(Finding::message).collect()
     }
 }
 
@@ -376,7 +378,7 @@ mod tests {
         assert_eq!(with_schemas.warnings("orders"), [""; 0]);
         let alone = Settings::of("orders", &source, &[], false);
         assert_eq!(created(&alone), [""; 0]);
-        assert!(alone.warnings("orders")[0].contains("validation of schemas is not copied"));
+        assert_eq!(alone.omissions("orders")[0].code, verify::VALIDATION_NOT_COPIED);
     }
 
     #[test]

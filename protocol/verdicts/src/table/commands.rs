@@ -20,3 +20,21 @@ pub const COMMANDS: &[Command] = &[
     Command { name: "migrate rescue", codes: rescue::ALL },
     Command { name: "migrate back", codes: way_back::ALL },
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::words::fill;
+
+    /// A user finds the entry of a message in the manual only by its fixed words.
+    #[test]
+    fn no_sentence_is_only_placeholders() {
+        for Command { name, codes } in COMMANDS {
+            for code in *codes {
+                let fixed = fill(code.sentence, |_| Some(""));
+                let words = fixed.split(' ').filter(|word| word.contains(char::is_alphabetic));
+                assert!(words.count() >= 2, "{} of `thalweg {name}`: {}", code.name, code.sentence);
+            }
+        }
+    }
+}

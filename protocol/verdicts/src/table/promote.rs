@@ -14,8 +14,10 @@ codes! {
         "; stop its producers, and repeat the command";
     /// The command also makes the audit of `migrate verify`. A wanted topic without a mirror, or a
     /// group that differs, prevents the promotion. Records that are left in the source of a wanted
-    /// topic end it with exit code 1. Any other difference is this warning.
-    OTHER_DIFFERENCE = "other-difference", Lost, Warn, "{difference}", "";
+    /// topic end it with exit code 1. Any other difference is this warning, and has its own entry
+    /// under `migrate verify`.
+    OTHER_DIFFERENCE = "other-difference", Lost, Warn,
+        "this difference does not prevent the promotion: {difference}", "";
     /// The copiers run with `--skip groups`.
     GROUPS_SKIPPED = "groups-skipped", Lost, Warn,
         "no group is copied, because the copiers skip groups", "";
@@ -42,8 +44,13 @@ codes! {
     /// The mirror of a compacted topic may have missed a tombstone.
     UNVERIFIED = "unverified", Unknown, RefuseWithout("--force"),
         "topic {topic} is unverified, so it may have keys that its source has deleted", "";
-    /// A failover repeats the findings of the copier's last audit, or says why it cannot read them.
-    STORED_FINDING = "stored-finding", Unknown, Warn, "{cause}", "";
+    /// A failover repeats the findings of the copier's last audit. Each finding has its own entry
+    /// under `migrate verify`.
+    STORED_FINDING = "stored-finding", Unknown, Warn,
+        "the status of the migration says: {finding}", "";
+    /// A failover could not read the findings of the copier's last audit. Run `migrate status`.
+    FINDINGS_UNREAD = "findings-unread", Unknown, Warn,
+        "the findings of the copier's last audit cannot be read: {cause}", "";
     /// The source did not prove its ends once more after the promotion. Run `migrate verify`.
     GROWTH_UNCHECKED = "growth-unchecked", Unknown, Warn,
         "{subjects} may have grown in the source: {cause}", "";
@@ -69,8 +76,10 @@ codes! {
         ": stop the old registry, and give the serializers the new URL. To run the old registry on \
          this cluster instead, first run `thalweg topic alter _schemas --config \
          schema.registry=false`";
-    /// The built-in registry has found a fault in the copied schemas, or could not be asked.
-    REGISTRY_FAULT = "registry-fault", Unknown, Warn, "{fault}", "";
+    /// The built-in registry has found a fault in the copied schemas, or the command
+    /// `cannot ask the registry for its faults`. `thalweg schema list` shows the faults.
+    REGISTRY_FAULT = "registry-fault", Unknown, Warn,
+        "the copied schemas may have a fault: {fault}", "";
     /// A queue cannot write dead letters to a mirror.
     LETTERS_READ_ONLY = "letters-read-only", Proven, Warn,
         "topic {topic} is still a read-only mirror, so the dead jobs of queue {group} stay \

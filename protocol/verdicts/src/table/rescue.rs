@@ -1,15 +1,21 @@
 //! The codes of `thalweg migrate rescue`. Their subjects have the source's offsets.
 
+use super::verify;
 use crate::code::codes;
 
 codes! {
-    /// The source's topic was created again or restored, or it is a former mirror of this cluster.
-    /// Its records may have come from here.
-    OTHER_TOPIC = "other-topic", Unknown, RefuseWithout("--force"), "{cause}", "";
+    /// The source's topic has another id than the topic from which the records were copied.
+    OTHER_TOPIC = "other-topic", Unknown, RefuseWithout("--force"),
+        "the source's topic was created again or restored, so its records may be here already", "";
+
+    /// The source's leader epochs are as high as those of a mirror of the promoted topic.
+    FORMER_MIRROR = "former-mirror", Unknown, RefuseWithout("--force"),
+        "the source's topic seems to be a former mirror of this cluster, as after a fail-back, so \
+         its records may have come from here", "";
 
     /// A login may not see all ACLs, topics or groups, so the rescue may miss readers and schemas.
-    /// Use the logins of admins.
-    HIDDEN = "hidden", Unknown, RefuseWithout("--force"), "{cause}", "";
+    HIDDEN = "hidden", Unknown, RefuseWithout("--force"),
+        verify::HIDDEN.sentence, verify::HIDDEN.remedy;
 
     /// The source has lost its last records, and has written others at their offsets. If compaction
     /// has removed copies here, the logs may differ from a lower offset. In that case, save the
@@ -192,11 +198,13 @@ codes! {
         "keys or values of 8 bytes are taken for numbers",
         "; if they have the schemas with {schemas}, run `thalweg {command}`, too";
 
-    /// A rescue of `_schemas` says that a schema of the source `is left out`, and why.
-    VERSION_LEFT_OUT = "version-left-out", Lost, RefuseWithout("--force"), "{version}", "";
+    /// A rescue of `_schemas` cannot add this schema, so records that use it are not decoded here.
+    VERSION_LEFT_OUT = "version-left-out", Lost, RefuseWithout("--force"),
+        "the source's schema with {schema} is left out: {cause}", "";
 
-    /// A rescue of `_schemas` says which version a schema of the source `becomes` here.
-    VERSION_ADDED = "version-added", Proven, Warn, "{version}", "";
+    /// A rescue of `_schemas` adds this version. It may be `soft-deleted, for readers only`.
+    VERSION_ADDED = "version-added", Proven, Warn,
+        "the source's schema with {schema} becomes {version}", "";
 
     /// A rescue of `_schemas` deletes no version, and changes no setting of the registry.
     ONLY_NEW_VERSIONS = "only-new-versions", Unknown, Warn,

@@ -50,7 +50,8 @@ codes! {
     RECORDS_OF_DELETED_TOPIC = "records-of-deleted-topic", Lost, RefuseWithout("--exclude"),
         "the source has new records in topic {topic}, which was promoted and then deleted here",
         "; copy it again after `thalweg migrate forget {topic}`, or add --exclude";
-    /// The source's topic is not the topic from which the records were copied.
+    /// The source's topic is not the topic from which the records were copied. The message goes on
+    /// like `other-topic` or `former-mirror` of `migrate rescue`.
     SOURCE_REPLACED = "source-replaced", Unknown, RefuseWithout("--exclude"),
         "topic {topic} is promoted, but {doubt}",
         "; check the direction of --from and --broker, and compare the records with \
@@ -140,9 +141,17 @@ codes! {
         "; the copier copies it or says why not";
     /// The target refuses to tell a queue's settings.
     QUEUE_SETTINGS_HIDDEN = "queue-settings-hidden", Unknown, RefuseWithout("--exclude-group"),
-        "{cause}", "";
-    /// The source hides its ACLs, has ACLs that cannot be stored here, or the target is open.
-    ACLS_UNCOMPARED = "acls-uncompared", Unknown, Warn, "{cause}", "";
+        "the target does not tell the settings of queue {group}: {cause}", "";
+    /// The source does not list its ACLs or quotas, usually because its user lacks a right.
+    ACLS_UNCOMPARED = "acls-uncompared", Unknown, Warn,
+        "the source's {things} are left out: {cause}", "";
+    /// The message names the ACL, denial or quota that `is left out`, and the reason.
+    ACL_UNSUPPORTED = "acl-unsupported", Unknown, Warn,
+        "not all of the source's {things} can be stored here: {omission}", "";
+    /// A cluster without security stores neither ACLs nor quotas, and allows everything.
+    TARGET_OPEN = "target-open", Unknown, Warn,
+        "the source has {rules}, but the target is open and takes none",
+        "; after `thalweg security init`, a run with --once --follow-access adds them";
     /// Add the ACL here. Before the first promotion, `--follow-access` does that.
     ACL_MISSING = "acl-missing", Lost, RefuseWithout("--skip"),
         "the target lacks the ACL: {acl}", "";
@@ -168,8 +177,15 @@ codes! {
     /// A running copier copies the setting, unless `--config` sets it.
     SETTING_DIFFERS = "setting-differs", Lost, RefuseWithout("--exclude"),
         "topic {topic}: {setting} is {there} in the source, and {here} in the mirror", "";
-    /// A topic has settings that are unknown here, or that need the schemas of the source.
-    SETTINGS_NOT_COPIED = "settings-not-copied", Lost, Warn, "{omission}", "";
+    /// The source's topic sets these settings itself, and the mirror does not get them.
+    SETTINGS_NOT_COPIED = "settings-not-copied", Lost, Warn,
+        "topic {topic}: these settings are not copied, because they are unknown here or belong to \
+         the source's brokers: {settings}",
+        "; `thalweg topic alter` sets those that you want";
+    /// Without the source's schemas, the promoted topic would refuse every record.
+    VALIDATION_NOT_COPIED = "validation-not-copied", Lost, Warn,
+        "topic {topic}: its validation of schemas is not copied, because _schemas is not",
+        "; run `thalweg schema import`, and then switch it on with `thalweg topic alter`";
     /// The mirror keeps its whole history on the disks.
     TIERED_ONLY_THERE = "tiered-only-there", Proven, Warn,
         "topic {topic} is tiered only in the source", "";

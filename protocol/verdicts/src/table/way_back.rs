@@ -1,10 +1,12 @@
 //! The codes of the way back from a migration.
 
+use super::verify;
 use crate::code::codes;
 
 codes! {
     /// A cluster leaves out the topics and groups that a user may not describe, without an error.
-    HIDDEN = "hidden", Unknown, RefuseWithout("--force"), "{cause}", "; --force accepts this";
+    HIDDEN = "hidden", Unknown, RefuseWithout("--force"),
+        verify::HIDDEN.sentence, "; use an admin's {login}; --force accepts this";
     /// Releases of MirrorMaker take this name for that of an internal topic.
     INTERNAL_NAME = "internal-name", Unknown, Warn,
         "MirrorMaker may leave out topic {topic} as internal, without a message",
@@ -18,8 +20,9 @@ codes! {
         "topic {topic} has more partitions in the source; these are not compared, and groups get \
          no positions in them",
         "";
-    /// The source does not tell the retention of a topic.
-    SETTINGS_UNREAD = "settings-unread", Unknown, Warn, "{cause}", "";
+    /// The command could not rule out `cleanup-differs`.
+    SETTINGS_UNREAD = "settings-unread", Unknown, Warn,
+        "the source does not tell the retention of {subjects}: {cause}", "";
     /// MirrorMaker copies no settings. Change them in the source.
     CLEANUP_DIFFERS = "cleanup-differs", Unknown, Warn,
         "topic {topic}: {setting} is {here} here and {there} in the source, so the clusters keep \
@@ -119,8 +122,9 @@ codes! {
         "partition {partition} of topic {topic}: the position is {first}, but the group has \
          reached offset {end} in the source; a reset repeats records",
         "";
-    /// The source does not tell the group's offsets.
-    GROUP_UNREAD = "group-unread", Unknown, RefuseWithout("--force"), "{cause}", "";
+    /// The command could not rule out `group-further-there`.
+    GROUP_UNREAD = "group-unread", Unknown, RefuseWithout("--force"),
+        "the source does not tell the offsets of group {subjects}: {cause}", "";
     /// The group has not read this partition here.
     OLD_OFFSET_KEPT = "old-offset-kept", Proven, Warn,
         "partition {partition} of topic {topic}: the group has no offset here, so it keeps its old \

@@ -19,7 +19,7 @@ use crate::rules::{CopiedRule, Rules, acl_name, opened};
 #[derive(Default)]
 pub(super) struct AclFacts {
     /// The reasons for which ACLs are left out.
-    pub(super) omissions: Vec<String>,
+    pub(super) omissions: Vec<Finding>,
     pub(super) theirs: BTreeSet<Acl>,
     pub(super) ours: BTreeSet<Acl>,
     /// The target's ACLs that it has from the source.
@@ -53,11 +53,7 @@ pub(super) async fn compare(clusters: &Clusters<'_>, audit: &mut Audit) -> Resul
 
 impl AclFacts {
     pub(super) fn judge(&self) -> Verdict {
-        let mut verdict = Verdict::default();
-        for cause in &self.omissions {
-            let subject = Subject::Other(String::new());
-            verdict.add(Finding::new(verify::ACLS_UNCOMPARED, subject).with("cause", cause));
-        }
+        let mut verdict: Verdict = self.omissions.iter().cloned().collect();
         for acl in self.theirs.difference(&self.ours) {
             let is_guard = guards_promoted_topic(acl, &self.actions);
             let code = if is_guard { verify::DENIAL_ONLY_THERE } else { verify::ACL_MISSING };

@@ -25,6 +25,8 @@ pub(crate) use moves::before_commit;
 pub(crate) use queues::{Jobs, export_ours, has_only_scanned, reach};
 pub(crate) use result::{Audit, listed_findings};
 pub(crate) use rights::find_hidden;
+#[cfg(test)]
+pub(crate) use rights::judge_causes;
 pub(crate) use topics::{deleted_here, has_grown, skipped_offsets};
 #[cfg(test)]
 pub(crate) use topics::{judge_promoted, uncopied};

@@ -16,10 +16,10 @@ use crate::source::{Source, UNUSED_NAME, Visibility};
 
 const UNKNOWN: &str = "may not list the ACLs, which can hide topics and groups";
 
-/// A sentence for each cluster that may hide anything from its user.
-pub(crate) async fn find_hidden(admin: &Admin, source: &Source) -> Result<Vec<String>, Failure> {
+/// A finding for each cluster that may hide anything from its user.
+pub(crate) async fn find_hidden(admin: &Admin, source: &Source) -> Result<Vec<Finding>, Failure> {
     let findings = [hidden_in_source(source, None).await?, hidden_in_target(admin, None).await?];
-    Ok(findings.into_iter().flatten().map(|finding| finding.message()).collect())
+    Ok(findings.into_iter().flatten().collect())
 }
 
 pub(super) async fn hidden_in_source(
@@ -93,7 +93,7 @@ fn such_as(things: &str, names: &[String]) -> Option<String> {
 }
 
 /// The finding about a cluster, if there are `causes` for which it may hide anything.
-pub(super) fn judge_causes(cluster: &str, causes: &[String], login: &str) -> Option<Finding> {
+pub(crate) fn judge_causes(cluster: &str, causes: &[String], login: &str) -> Option<Finding> {
     (!causes.is_empty()).then(|| {
         Finding::new(verify::HIDDEN, Subject::Everything)
             .with("cluster", cluster)

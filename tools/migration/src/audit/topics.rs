@@ -118,7 +118,7 @@ pub(crate) fn judge_promoted(
         audit.verdict.extend(about_ranges(verify::RECORDS_OF_DELETED_TOPIC, name, &ranges));
     } else if let Some(doubt) = inventory.replacement(name) {
         let findings = about_ranges(verify::SOURCE_REPLACED, name, &ranges).into_iter();
-        audit.verdict.extend(findings.map(|finding| finding.with("doubt", doubt)));
+        audit.verdict.extend(findings.map(|finding| finding.with("doubt", doubt.sentence)));
     } else {
         audit.verdict.extend(has_grown(name, &ranges));
     }

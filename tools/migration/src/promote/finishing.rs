@@ -53,7 +53,7 @@ pub struct Promoted {
 impl Promoted {
     fn new(promoted: Vec<String>, ruling: Ruling) -> Self {
         let Ruling { refusals, mut warnings } = ruling;
-        // The copier's reports and its stored findings may tell of the same loss.
+        // Findings with different details may have the same message.
         let mut printed = HashSet::new();
         warnings.retain(|warning| printed.insert(warning.clone()));
         let loss = (!refusals.is_empty()).then(|| refusals.join("\n"));
@@ -76,7 +76,8 @@ pub fn fail_over<'a>(
         let topics = make_writable(admin, mirrors, &mut verdict).await?;
         let stored = migration::findings(admin).await.map_err(Failure::into_text);
         let messages = stored.map(|all| all.into_iter().map(|finding| finding.message).collect());
-        verdict.extend(stored_findings(messages));
+        let repeated = stored_findings(messages, &verdict);
+        verdict.extend(repeated);
         Ok(Promoted { forced: true, ..Promoted::new(topics, verdict.rule(FORCED)) })
     })
 }

@@ -243,11 +243,18 @@ fn describe_lag(mirrors: &[MirrorStatus]) -> String {
     format!("{age} ago, the mirrors were {} behind", values::count(lag, "record"))
 }
 
-/// Repeats the messages of the copier's last audit, which a failover cannot make itself.
-pub(super) fn stored_findings(messages: Result<Vec<String>, String>) -> Verdict {
-    let messages = messages.unwrap_or_else(|cause| vec![cause]).into_iter();
-    let finding = Finding::new(promote::STORED_FINDING, Subject::Everything);
-    messages.map(|message| finding.clone().with("cause", message)).collect()
+/// Repeats the messages of the copier's last audit, which a failover cannot make itself. Leaves out
+/// the `known` messages, because the copier's reports may tell of the same loss.
+pub(super) fn stored_findings(messages: Result<Vec<String>, String>, known: &Verdict) -> Verdict {
+    let known: BTreeSet<_> = known.findings().iter().map(Finding::message).collect();
+    let mut verdict = Verdict::default();
+    let messages = verdict.checked(promote::FINDINGS_UNREAD, Subject::Everything, messages);
+    for message in messages.into_iter().flatten().filter(|message| !known.contains(message)) {
+        verdict.add(
+            Finding::new(promote::STORED_FINDING, Subject::Everything).with("finding", message),
+        );
+    }
+    verdict
 }
 
 /// The finding if the audit after the promotion has failed, or was not stored.

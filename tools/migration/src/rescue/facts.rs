@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use thalweg_operations::schemas::SchemaRescue;
 use thalweg_protocol::{Offset, PartitionIndex};
+use thalweg_verdicts::{Code, Finding};
 
 use super::course::Course;
 use crate::compare::Likeness;
@@ -17,9 +18,9 @@ pub(super) struct Facts {
     pub(super) topic: String,
     pub(super) target: Target,
     /// The reason to doubt that the source's topic is the origin of the promoted topic.
-    pub(super) other_topic: Option<&'static str>,
-    /// A sentence for each cluster that may hide anything from its user.
-    pub(super) hidden: Vec<String>,
+    pub(super) other_topic: Option<&'static Code>,
+    /// A finding for each cluster that may hide anything from its user.
+    pub(super) hidden: Vec<Finding>,
     /// In the order of the partitions.
     pub(super) partitions: Vec<PartitionFacts>,
     pub(super) taken: TakenCounts,

@@ -20,14 +20,12 @@ pub(super) fn judge(facts: &Facts) -> Verdict {
     let topic = facts.topic.as_str();
     let mut verdict = Verdict::default();
     let mut courses = facts.partitions.iter().map(|partition| &partition.course);
-    if let Some(cause) = facts.other_topic
+    if let Some(code) = facts.other_topic
         && courses.any(|course| course.taken_offsets().is_some())
     {
-        verdict.add(about_topic(rescue::OTHER_TOPIC, topic).with("cause", cause));
+        verdict.add(about_topic(code, topic));
     }
-    for cause in &facts.hidden {
-        verdict.add(about_topic(rescue::HIDDEN, topic).with("cause", cause));
-    }
+    verdict.extend(facts.hidden.iter().map(|finding| finding.under(rescue::HIDDEN)));
     for found in &facts.partitions {
         let partition = Partition { topic, index: found.partition };
         verdict.extend(partition.about_course(&found.course));
@@ -241,11 +239,13 @@ fn judge_counts(verdict: &mut Verdict, facts: &Facts) {
 
 fn judge_import(verdict: &mut Verdict, import: &SchemaRescue) {
     let about_schemas = |code| Finding::new(code, Subject::Other("the schemas".to_owned()));
-    for version in &import.conflicts {
-        verdict.add(about_schemas(rescue::VERSION_LEFT_OUT).with("version", version));
+    for (schema, cause) in &import.conflicts {
+        let finding = about_schemas(rescue::VERSION_LEFT_OUT).with("schema", schema);
+        verdict.add(finding.with("cause", cause));
     }
-    for version in &import.additions {
-        verdict.add(about_schemas(rescue::VERSION_ADDED).with("version", version));
+    for (schema, version) in &import.additions {
+        let finding = about_schemas(rescue::VERSION_ADDED).with("schema", schema);
+        verdict.add(finding.with("version", version));
     }
     verdict.add(about_schemas(rescue::ONLY_NEW_VERSIONS));
 }

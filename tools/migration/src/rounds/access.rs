@@ -33,7 +33,7 @@ pub(crate) async fn read_rules(context: &Context) -> Result<Rules, Failure> {
     let mut warnings = Vec::new();
     let rules = Rules::of_source(&context.source, &context.options.scope, &mut warnings).await;
     for warning in &warnings {
-        context.notes.warn(warning);
+        context.notes.warn(&warning.message());
     }
     rules
 }
@@ -49,7 +49,7 @@ pub(crate) async fn copy_rules(
     let mut warnings = Vec::new();
     let ours = Rules::of_target(admin, theirs, &mut warnings).await?;
     for warning in &warnings {
-        notes.warn(warning);
+        notes.warn(&warning.message());
     }
     let Some(mut ours) = ours else { return Ok(false) };
     let cluster = source.cluster_id();

@@ -38,10 +38,7 @@ pub(super) fn judge_mirror(
         let difference = finding(verify::SETTING_DIFFERS).with("setting", key).with("there", value);
         return Err(difference.with("here", setting(ours, key).unwrap_or("not set")));
     }
-    let mut verdict = Verdict::default();
-    for omission in settings.warnings(&theirs.name) {
-        verdict.add(finding(verify::SETTINGS_NOT_COPIED).with("omission", omission));
-    }
+    let mut verdict = Verdict::from_iter(settings.omissions(&theirs.name));
     if !settings.missing_tiering(ours).is_empty() {
         verdict.add(finding(verify::TIERED_ONLY_THERE));
     }

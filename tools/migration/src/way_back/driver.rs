@@ -56,7 +56,7 @@ impl<'a> WayBack<'a> {
     pub fn check_lists(&self, is_forced: bool) -> LocalBoxFuture<'_, Result<Vec<String>, Failure>> {
         Box::pin(async move {
             let hidden = find_hidden(self.admin, self.source).await?;
-            accept(&judge_lists(hidden), is_forced)
+            accept(&judge_lists(&hidden), is_forced)
         })
     }
 

@@ -19,10 +19,9 @@ use crate::source::{Setting, SourceError, Topic};
 /// The settings by which the source may remove records that are kept here.
 const CLEANUP_SETTINGS: [&str; 3] = ["cleanup.policy", "retention.ms", "retention.bytes"];
 
-/// `causes` has a sentence for each cluster that may hide anything from its user.
-pub(super) fn judge_lists(causes: Vec<String>) -> Verdict {
-    let finding = Finding::new(way_back::HIDDEN, Subject::Everything);
-    causes.into_iter().map(|cause| finding.clone().with("cause", cause)).collect()
+/// `hidden` has the audit's finding for each cluster that may hide anything from its user.
+pub(super) fn judge_lists(hidden: &[Finding]) -> Verdict {
+    hidden.iter().map(|finding| finding.under(way_back::HIDDEN)).collect()
 }
 
 pub(super) fn judge_name(topic: &str) -> Option<Finding> {

@@ -315,10 +315,10 @@ pub struct SchemaRescue {
     versions: Vec<StoredVersion>,
     /// The target's live versions before the rescue, by subject and id.
     live: BTreeMap<(String, u32), VersionName>,
-    /// A sentence for each version that is added.
-    pub additions: Vec<String>,
-    /// A sentence for each version that is left out.
-    pub conflicts: Vec<String>,
+    /// The title of each schema that is added, and the description of its version in the target.
+    pub additions: Vec<(String, String)>,
+    /// The title of each schema that is left out, and the cause.
+    pub conflicts: Vec<(String, String)>,
 }
 
 impl SchemaRescue {
@@ -337,19 +337,19 @@ impl SchemaRescue {
             index.add(name, stored);
         }
         for theirs in late {
-            let schema = format!("the source's schema with {}", title(&theirs.version));
+            let schema = title(&theirs.version);
             match source.adapt(theirs, &target, &index) {
                 Ok(None) => {}
                 Ok(Some(mut copy)) => {
                     copy.deleted |= source.is_withdrawn(&copy.version.subject, &target, start);
                     let name = copy.version.name();
                     let state = if copy.deleted { ", soft-deleted, for readers only" } else { "" };
-                    plan.additions.push(format!("{schema} becomes {name}{state}"));
+                    plan.additions.push((schema, format!("{name}{state}")));
                     index.add(&name, &copy);
                     target.versions.insert(name, copy.clone());
                     plan.versions.push(copy);
                 }
-                Err(cause) => plan.conflicts.push(format!("{schema} is left out: {cause}")),
+                Err(cause) => plan.conflicts.push((schema, cause)),
             }
         }
         plan

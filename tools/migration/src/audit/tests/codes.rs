@@ -17,7 +17,8 @@ use crate::audit::rights::judge_causes;
 use crate::audit::{Audit, Jobs, judge_promoted, listed_findings, uncopied};
 use crate::inventory::{Action, Inventory, Role};
 use crate::options::{Choice, NamePattern, Scope};
-use crate::source::{GroupKind, GroupOffsets, SourceError, SourceErrorKind};
+use crate::rules::{Rules, shown};
+use crate::source::{Described, GroupKind, GroupOffsets, SourceError, SourceErrorKind};
 use crate::tests::{
     FIRST, add_mirror, add_promoted, add_source, assert_codes, described_group, jobs, own_setting,
     source_group, source_offsets, topic_id,
@@ -262,6 +263,20 @@ fn acls_count_differently_after_a_promotion() {
     assert_codes(facts.judge(), &[verify::ACL_MISSING, verify::ACL_REVOKED]);
     facts.actions[0].1 = Action::Promoted;
     assert_codes(facts.judge(), &[verify::DENIAL_ONLY_THERE, verify::ACL_ONLY_HERE]);
-    let hidden = AclFacts { omissions: vec!["hidden".to_owned()], ..AclFacts::default() };
-    assert_codes(hidden.judge(), &[verify::ACLS_UNCOMPARED]);
+}
+
+#[test]
+fn each_omission_of_acls_has_its_reason() {
+    let mut omissions = Vec::new();
+    let denied = SourceError::new(SourceErrorKind::Denied, "denied");
+    assert_eq!(shown::<Acl>(Err(denied), "ACLs", &mut omissions).unwrap(), None);
+    let acl = Acl::allow("shop", Operation::Read, Pattern::literal(ResourceKind::Topic, "orders"));
+    let listed = Described { items: vec![acl], left_out: vec!["it names no user".to_owned()] };
+    let acls = shown(Ok(listed), "ACLs", &mut omissions).unwrap().map(BTreeSet::from_iter);
+    omissions.extend(Rules::default().untaken_by_open_target());
+    omissions.extend(Rules { acls, ..Rules::default() }.untaken_by_open_target());
+    assert_codes(
+        AclFacts { omissions, ..AclFacts::default() }.judge(),
+        &[verify::ACLS_UNCOMPARED, verify::ACL_UNSUPPORTED, verify::TARGET_OPEN],
+    );
 }

@@ -173,8 +173,11 @@ fn failover_repeats_the_reports_of_the_copier() {
         failover(&mirrors),
         &[promote::FAILOVER, promote::MIRROR_HAD_PROBLEM, promote::FAILOVER, promote::UNVERIFIED],
     );
-    assert_codes(stored_findings(Ok(Vec::new())), &[]);
-    assert_codes(stored_findings(Err("timeout".to_owned())), &[promote::STORED_FINDING]);
+    let known = failover(&mirrors);
+    let stored = |messages| stored_findings(messages, &known);
+    assert_codes(stored(Ok(vec![known.findings()[0].message()])), &[]);
+    assert_codes(stored(Ok(vec!["a group is behind".to_owned()])), &[promote::STORED_FINDING]);
+    assert_codes(stored(Err("timeout".to_owned())), &[promote::FINDINGS_UNREAD]);
 }
 
 #[test]

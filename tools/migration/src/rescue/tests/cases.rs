@@ -7,6 +7,7 @@ use thalweg_verdicts::table::rescue;
 use thalweg_verdicts::{Code, Verdict};
 
 use super::pair::{Cluster, Pair};
+use crate::audit::judge_causes;
 use crate::compare::Sample;
 use crate::rescue::course::{Bounds, Course};
 use crate::rescue::facts::{Aftermath, Facts, Mismatches, SchemaFacts};
@@ -239,16 +240,18 @@ fn settings_here_may_not_suit_the_records() {
 
 #[test]
 fn other_topic_matters_only_with_late_records() {
-    check_changed(|facts| facts.other_topic = Some("restored"), &[rescue::OTHER_TOPIC]);
+    for code in [rescue::OTHER_TOPIC, rescue::FORMER_MIRROR] {
+        check_changed(|facts| facts.other_topic = Some(code), &[code]);
+    }
     let mut facts = failed_over(false).facts().unwrap();
-    facts.other_topic = Some("restored");
+    facts.other_topic = Some(rescue::OTHER_TOPIC);
     assert_codes(&judge(&facts), &[]);
 }
 
 #[test]
 fn incomplete_checks_are_findings() {
     let change = |facts: &mut Facts| {
-        facts.hidden.push("the source's user may not list the ACLs".to_owned());
+        facts.hidden.extend(judge_causes("source", &["may not list the ACLs".to_owned()], "login"));
         facts.deliveries = Err("timeout".to_owned());
         let late = facts.partitions[0].late.as_mut().unwrap();
         late.keys.is_incomplete = true;
@@ -294,8 +297,8 @@ fn mixed_encodings_are_refused() {
 #[test]
 fn import_names_its_versions_and_its_limit() {
     let mut import = SchemaRescue::default();
-    import.conflicts.push("id 1 is left out".to_owned());
-    import.additions.push("id 2 becomes lib@2".to_owned());
+    import.conflicts.push(("id 1".to_owned(), "its id is taken".to_owned()));
+    import.additions.push(("id 2".to_owned(), "lib@2".to_owned()));
     let expected = [rescue::VERSION_LEFT_OUT, rescue::VERSION_ADDED, rescue::ONLY_NEW_VERSIONS];
     check_changed(|facts| facts.import = Some(import), &expected);
 }

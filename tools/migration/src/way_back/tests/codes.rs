@@ -5,7 +5,7 @@ use thalweg_verdicts::Verdict;
 use thalweg_verdicts::table::way_back;
 
 use super::Clusters;
-use crate::audit::Jobs;
+use crate::audit::{Jobs, judge_causes};
 use crate::inventory::Inventory;
 use crate::source::{SourceError, SourceErrorKind};
 use crate::tests::{
@@ -30,8 +30,9 @@ fn denial() -> SourceError {
 
 #[test]
 fn failed_checks_are_findings() {
-    assert_codes(judge_lists(Vec::new()), &[]);
-    assert_codes(judge_lists(vec!["a topic is hidden".to_owned()]), &[way_back::HIDDEN]);
+    assert_codes(judge_lists(&[]), &[]);
+    let hidden = judge_causes("target", &["may not see 1 topic".to_owned()], "login");
+    assert_codes(judge_lists(hidden.as_slice()), &[way_back::HIDDEN]);
     let setup = judge_setup(&source_topic("orders", 1), Err(denial()), &described_topic(1, &[]));
     assert_codes(setup, &[way_back::SETTINGS_UNREAD]);
     let mut verdict = Verdict::default();
