@@ -200,7 +200,10 @@ codes! {
     /// The mirror has a gap, although it is not compacted. Delete the mirror to copy it again.
     RECORD_MISSING = "record-missing", Lost, RefuseWithout("--exclude"),
         "topic {topic}, partition {partition}: the mirror lacks the record at offset {first}", "";
-    /// A key of a compacted topic has another last value in the mirror. The message names the key.
+    /// A key of a compacted topic has another last value in the mirror. The message says that
+    /// the key `has a value in the mirror that it no longer has in the source`, or
+    /// `has a value in the source that it does not have in the mirror`, or
+    /// `is in a transaction that has ended only in the source`. Delete the mirror to copy it again.
     KEY_DIFFERS = "key-differs", Lost, RefuseWithout("--exclude"),
         "topic {topic}, partition {partition}: {difference}", "";
     /// The source has lost the end of a promoted topic, and was written again.
@@ -236,7 +239,9 @@ codes! {
     /// One cluster has a queue, and the other a consumer group of that name.
     GROUP_KIND_DIFFERS = "group-kind-differs", Lost, RefuseWithout("--exclude-group"),
         "group {group} is a queue in only one cluster", "; delete it here to get a new copy";
-    /// The offset, its commit metadata or the state of a queue's jobs has not been copied yet.
+    /// The offset, its commit metadata or the state of a queue's jobs has not been copied yet. The
+    /// message names both offsets, or says that `the commit metadata differs` or that
+    /// `the state of the jobs differs`.
     COMMIT_DIFFERS = "commit-differs", Lost, RefuseWithout("--exclude-group"),
         "group {group}, topic {topic}, partition {partition}: {difference}", OFFSETS_FOLLOW;
     /// Only a group that is idle in both clusters, and lies wholly in the compared topics, can
