@@ -119,6 +119,9 @@ impl Lag {
                     offset.log_start = position.log_start;
                     offset.high_watermark = position.high_watermark;
                     offset.lag_records = position.lag_records;
+                } else if position.lag_records == 0 {
+                    // The leader may have newer records. If it has none, the client sets 0.
+                    offset.lag_ms = -1;
                 }
             }
             group
