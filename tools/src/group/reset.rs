@@ -108,6 +108,7 @@ impl ResetArgs {
             plan.check_idle()?;
         }
         if let Some(path) = &self.export {
+            file::keep_earlier(path, &plan.former, console);
             file::export(path, &plan.former, console)?;
         }
         if self.execute {

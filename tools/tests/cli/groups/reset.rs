@@ -100,6 +100,29 @@ fn offsets_are_reset_in_every_way() {
     assert_eq!(committed(&broker, "new"), [Some(7); 3]);
 }
 
+/// Regression: a repeated reset overwrote the file that undoes the first reset.
+#[test]
+fn repeated_reset_keeps_the_earlier_export() {
+    let (folder, broker) = broker();
+    broker.run(&["topic", "create", "jobs", "--partitions", "1"]).good();
+    broker.run_with(&["produce", "jobs"], b"1\n2\n").good();
+    broker.run(&["consume", "jobs", "--group", "g"]).good();
+    let file = folder.path().join("before.csv").display().to_string();
+    let reset_to = |offset: &str| {
+        let options = ["--to-offset", offset, "--export", file.as_str(), "--execute"];
+        broker.run(&[&["group", "reset", "g"][..], &options[..]].concat()).good().stderr
+    };
+    std::fs::write(&file, "").unwrap();
+    assert!(!reset_to("1").contains("kept the earlier"), "the file was empty");
+    assert!(reset_to("0").contains("before.csv.~1~"));
+    assert!(reset_to("0").contains("before.csv.~2~"));
+    assert!(!reset_to("0").contains("kept the earlier"), "the content is the same");
+    for (suffix, offset) in [(".~1~", 2), (".~2~", 1), ("", 0)] {
+        let text = std::fs::read_to_string(format!("{file}{suffix}")).unwrap();
+        assert_eq!(text, format!("topic,partition,offset\njobs,0,{offset}\n"));
+    }
+}
+
 #[test]
 fn reset_with_active_members_is_refused() {
     let (_folder, broker) = broker_with_earthquakes();
