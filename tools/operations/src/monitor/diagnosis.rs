@@ -132,6 +132,9 @@ impl Diagnosed {
     /// The explanation of a finding and its remedy. Commands stand between backticks.
     pub fn advice(&self) -> Option<&'static str> {
         match self.status {
+            Status::NoOffsets => Some(
+                "This leaves out deleted topics. Keep the group if `thalweg trash list` shows a topic that it has read.",
+            ),
             Status::RecordsDeleted => Some(
                 "Retention or a request has deleted them. The number counts offsets, so it includes the markers of \
                  transactions and records that compaction had removed. Publish the records again if their source still has \

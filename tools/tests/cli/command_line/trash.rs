@@ -61,6 +61,8 @@ fn group_that_looks_unused_is_not_deleted_unknowingly() {
         let stderr = run(&broker, "group delete billing").failed(2, &["use --yes"]).stderr;
         stderr.contains(warning).then_some(()).ok_or(stderr)
     });
+    let described = run(&broker, "group describe billing").good();
+    assert!(described.stdout.contains("Keep the group if `thalweg trash list`"), "{described:?}");
     let planned = run(&broker, "group prune --unused-for 0 --dry-run").good();
     assert!(planned.stderr.contains(warning), "{planned:?}");
 

@@ -77,7 +77,7 @@ fn detail(group: &Diagnosed) -> Markup {
             html! { (advice()) (oldest_record(group)) }
         }
         Status::NoOffsets => {
-            html! { "It has no committed offset, and no member owns a partition." }
+            html! { "It has no committed offset, and no member owns a partition. " (advice()) }
         }
         Status::RecordsDeleted
         | Status::BeyondEnd
