@@ -135,7 +135,7 @@ pub fn rate(count: u64, time: Duration) -> u64 {
 }
 
 /// Whole milliseconds, for JSON.
-pub(crate) fn ms(time: Duration) -> u64 {
+pub fn ms(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 

@@ -7,6 +7,7 @@ use thalweg_client::DescribedGroup;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{self, Inspected, Names, QueueSettings, behind, subscribed};
 use thalweg_operations::monitor::{Followed, QueueRecords};
+use thalweg_operations::topics::Quantity;
 use thalweg_operations::values::{self, printable};
 
 use crate::console::Console;
@@ -34,6 +35,13 @@ fn print_settings(settings: &QueueSettings, console: &mut Console) -> Result<(),
         Some(topic) => format!("dead letters go to topic {}", printable(topic)),
         None => "dead records are dropped, because the queue has no dead-letter topic".to_owned(),
     })?;
+    let effective = settings.effective();
+    let attempts = match effective.attempts_max {
+        0 => "unlimited".to_owned(),
+        count => count.to_string(),
+    };
+    let lock = Quantity::Duration.print(values::ms(effective.lock_duration));
+    console.line(&format!("attempts {attempts}   lock {lock}"))?;
     if settings.changed().next().is_some() {
         let mut table = Table::new(&["setting", "value"]);
         for setting in settings.changed() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_base::config::DEAD_LETTER_TOPIC;
+use thalweg_base::config::{DEAD_LETTER_TOPIC, GroupSettings};
 use thalweg_client::{Admin, GroupSetting};
 use tokio::time::timeout;
 
@@ -51,6 +51,11 @@ impl QueueSettings {
     /// The values of [`Self::changed`], by key.
     pub fn changed_values(&self) -> BTreeMap<String, String> {
         self.changed().map(|setting| (setting.key.clone(), setting.value.clone())).collect()
+    }
+
+    /// The values that apply, including the defaults.
+    pub fn effective(&self) -> GroupSettings {
+        GroupSettings::of(&self.changed_values())
     }
 
     /// `None` if the queue drops its dead records.

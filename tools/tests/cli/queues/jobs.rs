@@ -66,6 +66,15 @@ fn commands_for_queues_leave_consumer_groups_alone() {
 }
 
 #[test]
+fn description_has_attempts_and_lock_also_by_default() {
+    let (_folder, broker) = started("", "");
+    let described = || run(&broker, "queue describe mail").good().stdout;
+    assert!(described().contains("\nattempts 5   lock 30s\n"), "{}", described());
+    run(&broker, "queue alter mail --attempts 0 --lock 1h").good();
+    assert!(described().contains("\nattempts unlimited   lock 1h\n"), "{}", described());
+}
+
+#[test]
 fn jobs_are_listed_with_their_keys_and_times() {
     let (_folder, broker) = stuck();
     broker
