@@ -60,8 +60,11 @@ impl Health {
     }
 
     /// The text of each problem and then of each warning, with the remedy on a second line.
+    /// Missing brokers come first, because they cause other problems.
     pub fn texts(&self) -> impl Iterator<Item = String> {
-        let problems = self.problems.iter().map(|problem| format!("problem: {problem}"));
+        let mut problems: Vec<_> = self.problems.iter().collect();
+        problems.sort_by_key(|problem| !problem.is_missing_broker());
+        let problems = problems.into_iter().map(|problem| format!("problem: {problem}"));
         problems.chain(self.warnings.iter().map(|warning| format!("warning: {warning}")))
     }
 
@@ -88,6 +91,12 @@ impl ShownProblem {
         self.code == kind.code()
     }
 
+    fn is_missing_broker(&self) -> bool {
+        self.is(ProblemKind::BrokerDown)
+            || self.is(ProblemKind::BrokerSilent)
+            || self.is(ProblemKind::BrokerStopping)
+    }
+
     /// Whether something is wrong with the topic now. A topic that only has few replicas works as
     /// it should.
     pub fn afflicts(&self, topic: &str) -> bool {
@@ -106,5 +115,25 @@ impl From<Problem> for ShownProblem {
 impl fmt::Display for ShownProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}\n  hint: {}", self.message, self.remedy)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_broker_is_printed_before_its_effects() {
+        let health = Health::from_iter([
+            Problem::new(ProblemKind::NoLeader, "no leader"),
+            Problem::new(ProblemKind::UnderReplicated, "under-replicated"),
+            Problem::new(ProblemKind::BrokerDown, "broker 2 is down"),
+        ]);
+        let texts: Vec<_> = health.texts().collect();
+        let printed: Vec<_> = texts.iter().filter_map(|text| text.lines().next()).collect();
+        let expected =
+            ["problem: broker 2 is down", "problem: no leader", "problem: under-replicated"];
+        assert_eq!(printed, expected);
+        assert!(health.problems[2].is(ProblemKind::BrokerDown), "JSON keeps its order");
     }
 }
