@@ -48,6 +48,8 @@ pub(super) struct Roster {
     lost_brokers: Vec<BrokerId>,
     /// The directories that have been offline for `heal_after_ms`.
     lost_directories: Vec<(BrokerId, DirectoryId)>,
+    /// The preferred leaders depend on this, and `Image::changed` ignores changes of the voters.
+    has_sole_controller: bool,
 }
 
 /// The times since which brokers and directories are in their states. The metadata contains no
@@ -100,8 +102,11 @@ impl Roster {
     ) -> Self {
         let heal_after = image.settings().heal_after();
         let lost = timers.offline_since.iter().filter(|(_, at)| now.since(**at) >= heal_after);
-        let mut roster =
-            Self { lost_directories: lost.map(|(key, _)| *key).collect(), ..Self::default() };
+        let mut roster = Self {
+            lost_directories: lost.map(|(key, _)| *key).collect(),
+            has_sole_controller: image.sole_controller() != BrokerId::NONE,
+            ..Self::default()
+        };
         for broker in image.brokers() {
             let age = timers.age(broker.id, now);
             let standing = match () {

@@ -25,8 +25,7 @@ impl Urgency {
     pub(super) fn between(old: &Image, new: &Image) -> Self {
         let is_same_cluster = old.brokers == new.brokers
             && old.draining() == new.draining()
-            && old.settings == new.settings
-            && old.sole_controller() == new.sole_controller();
+            && old.settings == new.settings;
         if !is_same_cluster || old.moves().chain(new.moves()).next().is_some() {
             return Self::Immediate;
         }

@@ -157,6 +157,18 @@ fn sole_controller_is_given_no_leaderships() {
 }
 
 #[test]
+fn controller_that_becomes_the_only_voter_gives_up_its_leaderships() {
+    let mut world = World::of(3);
+    world.create("t", 6, None);
+    world.settle();
+    assert_eq!(world.leaders(None), [2, 2, 2]);
+    let group = vec![VoterId { broker: id(1), number: 1 }];
+    world.image.voters = Arc::new(Voters { groups: vec![group], ..Voters::default() });
+    world.settle();
+    assert_eq!(world.leaders(None)[0], 0);
+}
+
+#[test]
 fn at_most_a_hundred_leaders_change_in_a_second() {
     let mut world = World::of(1);
     world.create("t", 180, None);
