@@ -226,10 +226,21 @@ fn clock_step(month: &mut Month) {
         day_with_shifted_clock(month, id, seconds, alarms);
         month.fleet.machine(id).shim.shift_clock(0);
     } else {
+        await_look_at_clock(month, id);
         day_with_shifted_clock(month, id, seconds, Alarms { codes: "expiry-delayed", alerts: "" });
     }
     month.end_fault();
     month.pass_day();
+}
+
+/// A quiet weekend can pass between two looks of a broker at its clock. A clock may drift by two
+/// minutes in that time, so a step right after the weekend would count as drift.
+fn await_look_at_clock(month: &mut Month, id: usize) {
+    let an_hour_ago = month.calendar.timestamp().plus(-3_600_000);
+    let machine = month.fleet.machine(id);
+    until_blocking("the broker has seen the skipped time", || {
+        machine.stored_time().is_some_and(|stored| stored >= an_hour_ago)
+    });
 }
 
 /// A clock is a month ahead for a day.

@@ -7,10 +7,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustix::process::Signal;
+use thalweg_client::TimestampMs;
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{
     Broker, ClosedPort, Ran, built, closed_ports, process, program, run, thalweg,
 };
+use thalweg_storage::checkpoint::{self, CheckpointFormat};
+use thalweg_storage::fs::OsFileSystem;
 
 use super::calendar::Calendar;
 
@@ -51,6 +54,14 @@ impl Machine {
     pub fn set_free_space(&self, mebibytes: u64) {
         let path = self.folder.join("free-mebibytes");
         File::options().create(true).append(true).open(path).unwrap().set_len(mebibytes).unwrap();
+    }
+
+    /// The last trusted time that the broker has stored. It renews that time every ten minutes.
+    pub fn stored_time(&self) -> Option<TimestampMs> {
+        let format = CheckpointFormat { tag: *b"CLCK", version: 2, bytes_max: 1_024 };
+        let path = self.data().join("clock.checkpoint");
+        let stored = checkpoint::read(&OsFileSystem, &path, &format).unwrap()?;
+        Some(TimestampMs::new(i64::from_be_bytes(*stored.content.first_chunk()?)))
     }
 
     /// The log of all starts.
