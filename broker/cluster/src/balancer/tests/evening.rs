@@ -157,7 +157,7 @@ fn sole_controller_is_given_no_leaderships() {
 }
 
 #[test]
-fn controller_that_becomes_the_only_voter_gives_up_its_leaderships() {
+fn controller_that_becomes_the_only_voter_stops_leading() {
     let mut world = World::of(3);
     world.create("t", 6, None);
     world.settle();
