@@ -133,7 +133,7 @@ impl Diagnosed {
     pub fn advice(&self) -> Option<&'static str> {
         match self.status {
             Status::NoOffsets => Some(
-                "This leaves out deleted topics. Keep the group if `thalweg trash list` shows a topic that it has read.",
+                "Offsets in deleted topics are hidden. Keep the group if `thalweg trash list` shows a topic that it has read.",
             ),
             Status::RecordsDeleted => Some(
                 "Retention or a request has deleted them. The number counts offsets, so it includes the markers of \
