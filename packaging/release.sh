@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes a release in this clone: sets the version, commits, builds the packages, and tags the commit. It pushes nothing.
 #
-#   packaging/release.sh 0.4.0
+#   packaging/release.sh 0.5.0
 #
 # The tag comes last, so after a failure the same command continues. See docs/internals/releasing.md.
 set -euo pipefail

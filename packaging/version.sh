@@ -2,7 +2,7 @@
 # Prints the version of the workspace, or sets it in every file that has it.
 #
 #   packaging/version.sh          prints it, such as 0.2.0
-#   packaging/version.sh 0.4.0    sets it; packaging/release.sh does that for you
+#   packaging/version.sh 0.5.0    sets it; packaging/release.sh does that for you
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
