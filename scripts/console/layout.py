@@ -19,13 +19,23 @@ BEHIND_FORMS = ["/groups/weekly-report/reset?to=end", "/topics/earthquakes/delet
 FAULTY_PAGE = """data:text/html,<!doctype html><p style='width:2000px'>wide</p>
     <p style='width:20px;overflow:hidden'>clipped</p><div style='height:0'>upper</div>lower"""
 
+# The overview's longest texts about a disk. A healthy demo does not show them.
+SHOW_FULL_DISKS = """
+    const warning = (text) => `<span class="badge" data-tone="warn">${text}</span>`;
+    for (const row of document.querySelector("#brokers tbody").rows) {
+        const disk = row.lastElementChild;
+        row.cells[1].innerHTML = warning("disk trouble");
+        disk.replaceChildren(" 1,023 MiB free ", disk.querySelector(".meter"));
+        disk.insertAdjacentHTML("afterbegin", warning("nearly full"));
+    }"""
 
-def faults(browser: Browser) -> list[str]:
-    """The faults of the open page at each width."""
+
+def faults(browser: Browser, change: str = "") -> list[str]:
+    """The faults of the open page at each width, after the script `change` has run."""
     found = []
     for width in WIDTHS:
         browser.resize(width, 800)
-        texts = browser.evaluate(f"() => {{ {SCRIPT}; return layoutFaults(); }}")
+        texts = browser.evaluate(f"() => {{ {SCRIPT}; {change}; return layoutFaults(); }}")
         found += [f"{browser.path()} at {width} px: {text}" for text in texts[:5]]
     browser.resize(1280, 800)
     return found
@@ -94,4 +104,14 @@ def every_page_fits_three_widths(scene: Scene) -> None:
     expect("the pages that no link reaches", expected - {it.split("?")[0] for it in paths}, set())
 
 
-DEMO_CHECKS = [wait_for_content, rates_of_the_overview_agree, every_page_fits_three_widths]
+def warnings_of_disks_fit_three_widths(scene: Scene) -> None:
+    scene.open("/")
+    expect("the garbled text", faults(scene.browser, SHOW_FULL_DISKS), [])
+
+
+DEMO_CHECKS = [
+    wait_for_content,
+    rates_of_the_overview_agree,
+    every_page_fits_three_widths,
+    warnings_of_disks_fit_three_widths,
+]
