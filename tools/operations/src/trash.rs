@@ -159,24 +159,35 @@ pub fn restore<'a>(
         if let Some(name) = &names.displace {
             request = request.displace(name.as_str());
         }
-        let has_newer_topic = is_taken(admin, topic).await;
-        let displaced = names.displace.clone().filter(|_| has_newer_topic);
-        admin.restore_topic(request).await.map_err(|error| match error.code() {
-            Some(code @ ErrorCode::TopicExists) if names.displace.is_none() => Failure::new(
-                FailureKind::Refused(code),
-                format!("another topic has the name {topic} now\n  hint: {NAME_TAKEN}"),
-            ),
-            // Brokers check the groups first, so the name would be the next obstacle.
-            Some(ErrorCode::GroupNotEmpty) if has_newer_topic && names.displace.is_none() => {
-                Failure::from(error).map_text(|text| format!("{text}\n  hint: {NAME_TAKEN}"))
-            }
-            _ => error.into(),
-        })?;
+        let displaced = match &names.displace {
+            Some(name) if is_taken(admin, topic).await => Some(name.clone()),
+            _ => None,
+        };
+        match admin.restore_topic(request).await {
+            Ok(()) => {}
+            Err(error) if names.displace.is_some() => return Err(error.into()),
+            Err(error) => return Err(suggest_another_name(admin, topic, error.into()).await),
+        }
         let warnings = displaced.iter().map(|name| displacement_note(topic, name)).collect();
         let result =
             RestoredTopic { topic: topic.clone(), topic_id: entry.topic_id.clone(), displaced };
         Ok(Warned { result, warnings })
     })
+}
+
+/// Adds advice to a failed restore, if another topic has the name.
+async fn suggest_another_name(admin: &Admin, topic: &str, failure: Failure) -> Failure {
+    match failure.kind() {
+        kind @ FailureKind::Refused(ErrorCode::TopicExists) => Failure::new(
+            kind,
+            format!("another topic has the name {topic} now\n  hint: {NAME_TAKEN}"),
+        ),
+        // Brokers check the groups first, so the name would be the next obstacle.
+        FailureKind::Refused(ErrorCode::GroupNotEmpty) if is_taken(admin, topic).await => {
+            failure.map_text(|text| format!("{text}\n  hint: {NAME_TAKEN}"))
+        }
+        _ => failure,
+    }
 }
 
 /// Whether a topic has this name, unless the cluster denies that.
