@@ -128,6 +128,11 @@ pub fn count(number: impl TryInto<i64>, thing: &str) -> String {
     format!("{} {thing}{}", grouped(number), if number == 1 { "" } else { "s" })
 }
 
+/// Formats a queue's limit of attempts, of which 0 means no limit.
+pub fn attempts_max(limit: u16) -> String {
+    if limit == 0 { "unlimited".to_owned() } else { limit.to_string() }
+}
+
 /// Events per second, as a whole number.
 pub fn rate(count: u64, time: Duration) -> u64 {
     let micros = time.as_micros().max(1);

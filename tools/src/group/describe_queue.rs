@@ -36,10 +36,7 @@ fn print_settings(settings: &QueueSettings, console: &mut Console) -> Result<(),
         None => "dead records are dropped, because the queue has no dead-letter topic".to_owned(),
     })?;
     let effective = settings.effective();
-    let attempts = match effective.attempts_max {
-        0 => "unlimited".to_owned(),
-        count => count.to_string(),
-    };
+    let attempts = values::attempts_max(effective.attempts_max);
     let lock = Quantity::Duration.print(values::ms(effective.lock_duration));
     console.line(&format!("attempts {attempts}   lock {lock}"))?;
     if settings.changed().next().is_some() {

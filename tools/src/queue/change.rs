@@ -157,12 +157,10 @@ fn show(heading: &str, done: &Warned<QueueDone>, console: &mut Console) -> Resul
         (first, max) if first == max => time(max),
         (first, max) => format!("{}, doubling up to {}", time(first), time(max)),
     };
-    let attempts =
-        if queue.attempts == 0 { "unlimited".to_owned() } else { queue.attempts.to_string() };
     let rows: [(&str, &str); 6] = [
         ("topics", &queue.topics.iter().map(String::as_str).collect::<Vec<_>>().join(", ")),
         ("order", if queue.ordered { "by key" } else { "none" }),
-        ("attempts", &attempts),
+        ("attempts", &values::attempts_max(queue.attempts)),
         ("lock", &time(queue.lock_ms)),
         ("back-off", &backoff),
         ("dead letters", queue.dead_letter_topic.as_deref().unwrap_or("dropped")),
