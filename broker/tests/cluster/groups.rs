@@ -1,6 +1,6 @@
 //! Groups in a cluster: the coordinator's metrics for partitions that other brokers lead.
 
-use thalweg_broker::base::Millis;
+use thalweg_broker::base::{Clock, Millis, SystemClock};
 use thalweg_broker::config::Address;
 use thalweg_client::{
     BrokerId, Client, CommitOffset, DescribedPartition, LeaderChoice, NewTopic, Offset, Record,
@@ -53,6 +53,44 @@ async fn lag_in_partitions_of_other_leaders() {
     };
     assert_eq!(within(has_all_ages).await, 3);
     check_findings(&cluster, &client, coordinator).await;
+}
+
+/// A follower learns of a new record's commit after the leader. Until then, a coordinator that
+/// follows the partition cannot tell the record's age.
+#[tokio::test]
+async fn follower_reports_no_false_age_for_a_new_lag() {
+    const AGE_MS: i64 = 3_600_000;
+    let mut cluster = Cluster::start_with_sole_controller(0);
+    for number in 1..=2 {
+        cluster.start_with(number, cluster.config(number));
+    }
+    until("broker 2 is unfenced", || cluster.image(1).live_brokers().count() == 2).await;
+    let client = cluster.client();
+    let admin = client.admin();
+    let topic = NewTopic::new("copied").partitions(1).replication_factor(2);
+    within(admin.create_topic(topic)).await.unwrap();
+    let coordinator = within(admin.find_coordinator("g")).await.unwrap().broker;
+    let other = BrokerId::new(3 - coordinator.get());
+    within(admin.elect_leader("copied", 0, LeaderChoice::Broker(other))).await.unwrap();
+    let producer = client.producer().build().await.unwrap();
+    let time = SystemClock::new().wall().plus(-AGE_MS);
+
+    let follower_was_behind = async {
+        for end in 0.. {
+            let caught_up = CommitOffset::new("copied", 0, Offset::new(end));
+            admin.commit_group_offsets("g", [caught_up]).await.unwrap();
+            let record = Record::to("copied").value("v").timestamp(time);
+            producer.send(record).await.unwrap().await.unwrap();
+            let group = admin.describe_group("g").await.unwrap();
+            let lag = &group.offsets[0].partitions[0];
+            assert_eq!(lag.lag_records, 1);
+            if lag.lag_ms == -1 {
+                return;
+            }
+            assert!(lag.lag_ms > AGE_MS / 2, "{lag:?}");
+        }
+    };
+    within(follower_was_behind).await;
 }
 
 /// Each topic has three records, of which the group has read one.

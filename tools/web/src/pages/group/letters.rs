@@ -296,3 +296,20 @@ fn row(viewer: &Viewer, topic: &str, letter: &ListedLetter, preview: Option<&Pre
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn summary_keeps_commands_apart_from_sentences() {
+        let command = "thalweg republish dead 0/3 --to jobs --as-jobs";
+        let lines = ["redrove 1 job", "1 job is lost", command, "2 jobs are lost"];
+        let shown = summary(&lines.map(str::to_owned)).into_string();
+        let expected = format!(
+            "Redrove 1 job. 1 job is lost.<div><code>{}</code></div>2 jobs are lost.",
+            ui::name(command).into_string()
+        );
+        assert_eq!(shown, expected);
+    }
+}
