@@ -9,7 +9,7 @@ from chart import LEFT, RIGHT, alternative_text, draw
 from pages import CHART, PAGE, README, ROOT, derived_files, fill_page, parts
 from ratios import EFFICIENCY, RATE, Ratio, lowest, read_ratios
 from sections import HEADLINES, SECTIONS, Section
-from tables import Figures, read_rows
+from tables import Figures, read_rows, rounded
 
 # The files besides a section's script that name its rows and columns.
 HELPERS = {
@@ -79,6 +79,10 @@ class Tables(unittest.TestCase):
             "- Once.",
         ]
         self.assertEqual(parsed.markdown().splitlines(), expected)
+
+    def test_figure_has_the_digits_of_its_rounded_value(self) -> None:
+        shown = [rounded(it) for it in (0.0996, 0.994, 0.996, 1.004, 99.96)]
+        self.assertEqual(shown, ["0.10", "0.99", "1.00", "1.00", "100"])
 
     def test_row_with_a_missing_cell_is_refused(self) -> None:
         with self.assertRaisesRegex(ValueError, "does not fit"):

@@ -20,13 +20,17 @@ NUMBER = re.compile(r"-?\d+(\.\d*)?(e[+-]?\d+)?")
 Row = dict[str, str]
 
 
+def significant_digits(value: float) -> int:
+    """No benchmark repeats more exactly."""
+    return 3 if abs(value) >= 1 else 2
+
+
 def rounded(value: float) -> str:
-    """Three significant digits, and two below 1: no benchmark repeats more exactly."""
     if value == 0:
         return "0"
-    digits = 3 if abs(value) >= 1 else 2
-    value = float(f"{value:.{digits}g}")
-    return f"{value:,.{max(0, digits - 1 - math.floor(math.log10(abs(value))))}f}"
+    value = float(f"{value:.{significant_digits(value)}g}")
+    decimals = significant_digits(value) - 1 - math.floor(math.log10(abs(value)))
+    return f"{value:,.{max(0, decimals)}f}"
 
 
 def summary(heading: str, rounds: list[str]) -> str:
