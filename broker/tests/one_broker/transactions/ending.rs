@@ -142,17 +142,20 @@ async fn commit_can_be_cancelled_at_every_step() {
     let mut expected = Vec::new();
     let mut aborted = 0;
     let mut in_doubt = 0;
-    for step in 0.. {
-        let values = [format!("{step:02}a"), format!("{step:02}b")];
+    let mut step = 0;
+    for number in 0.. {
+        assert!(number < 100, "cancelled {aborted} commits before the request, {in_doubt} after");
+        let values = [format!("{number:02}a"), format!("{number:02}b")];
         let mut transaction = within(producer.begin()).await.unwrap();
         send(&mut transaction, &[&values[0], &values[1]]).await;
         if let Some(result) = within(cancel_after(step, Box::pin(transaction.commit()))).await {
             result.unwrap();
             expected.extend(values);
-            if in_doubt > 0 {
+            if aborted > 0 && in_doubt > 0 {
                 break;
             }
-            assert!(step < 50, "no commit was cancelled after its request");
+            // A commit has fewer steps if its records are stored already, so a pass can miss one.
+            step = 0;
             continue;
         }
         match within(producer.begin()).await.map(drop) {
@@ -164,8 +167,8 @@ async fn commit_can_be_cancelled_at_every_step() {
             }
             Err(error) => panic!("step {step}: {error}"),
         }
+        step += 1;
     }
-    assert!(aborted > 0, "no commit was cancelled before its request");
     assert_eq!(settled(&client).await, expected);
 }
 
