@@ -144,7 +144,7 @@ async fn commit_can_be_cancelled_at_every_step() {
     let mut in_doubt = 0;
     let mut step = 0;
     for number in 0.. {
-        assert!(number < 100, "cancelled {aborted} commits before the request, {in_doubt} after");
+        assert!(number < 50, "cancelled {aborted} commits before the request, {in_doubt} after");
         let values = [format!("{number:02}a"), format!("{number:02}b")];
         let mut transaction = within(producer.begin()).await.unwrap();
         send(&mut transaction, &[&values[0], &values[1]]).await;
