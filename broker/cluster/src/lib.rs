@@ -115,10 +115,10 @@ pub use metadata::record::{
     DrainChanged, FactorChanged, GroupConfigChanged, HeadsChanged, LeaderEpochsRaised,
     METADATA_VERSION, MIRRORS_SINCE, MetadataVersionRaised, OPERATIONS_SINCE, OWNERS_SINCE,
     PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QUEUES_SINCE,
-    QUORUM_SINCE, QuotaChanged, REGISTRY_SINCE, Record, RequestsAnswered, SaltKeyChosen,
-    SettingsChanged, SicknessChanged, StoreClaimChanged, StoreProblemChanged, TIERING_SINCE,
-    TopicConfigChanged, TopicCreated, TopicDeleted, TopicRenamed, TopicsGone, UPKEEP_SINCE,
-    VotersChanged, VotersChosen, WITNESSES_SINCE,
+    QUORUM_SINCE, QuotaChanged, REGISTRY_SINCE, Record, RequestsAnswered, SHARING_SINCE,
+    SaltKeyChosen, SettingsChanged, SicknessChanged, StoreClaimChanged, StoreProblemChanged,
+    TIERING_SINCE, TopicConfigChanged, TopicCreated, TopicDeleted, TopicRenamed, TopicsGone,
+    UPKEEP_SINCE, VotersChanged, VotersChosen, WITNESSES_SINCE,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;

@@ -33,7 +33,7 @@ use super::voters::Voters;
 
 /// The newest version of the metadata's records that this release supports. Version 1 was for
 /// single brokers; the constants below say what each later version adds.
-pub const METADATA_VERSION: u16 = 7;
+pub const METADATA_VERSION: u16 = 8;
 
 /// The first version for several brokers.
 pub(crate) const SEVERAL_BROKERS_SINCE: u16 = 2;
@@ -73,6 +73,10 @@ pub const WITNESSES_SINCE: u16 = 6;
 /// The first version with the facts that a cluster needs for its upkeep, such as the age of copied
 /// records. All records, calls and files that release 0.4.0 cannot read wait for this version.
 pub const UPKEEP_SINCE: u16 = 7;
+
+/// The first version for a cluster that many teams share. All records, calls and files that release
+/// 0.5.0 cannot read wait for this version.
+pub const SHARING_SINCE: u16 = 8;
 
 /// The minimum size of an encoded record: kind, version and length.
 pub(crate) const RECORD_BYTES_MIN: usize = 8;
