@@ -23,6 +23,7 @@
 //!
 //! All other problems are no reason to keep a broker running.
 
+mod namesakes;
 mod partitions;
 
 use std::collections::BTreeMap;
@@ -131,6 +132,7 @@ pub(crate) fn check(
     if stop.is_none() {
         check.own_problems(&mut result);
         check.single_replicas(&mut result);
+        result.warnings.extend(namesakes::warnings(image, shows));
     }
     result
 }

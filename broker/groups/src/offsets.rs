@@ -180,7 +180,16 @@ impl Commits<'_> {
             last_commit(group?, at).map(Ok)
         };
         if let Some(partitions) = &fetch.partitions {
-            let offset = |at| (at, committed(at).unwrap_or(Ok(CommittedOffset::NONE)));
+            let uncommitted = |at: TopicPartition| {
+                // Without a commit, an entry is empty. A mirror gets the offsets of its source.
+                let has_entry =
+                    group.is_some_and(|it| !it.is_queue() && it.offsets.contains_key(&at));
+                let continues =
+                    fetch.follows_names && has_entry && !self.context.topics.is_mirror(at.topic);
+                let offset = if continues { Offset::ZERO } else { Offset::NONE };
+                CommittedOffset { offset, ..CommittedOffset::NONE }
+            };
+            let offset = |at| (at, committed(at).unwrap_or_else(|| Ok(uncommitted(at))));
             return Ok(partitions.iter().copied().map(offset).collect());
         }
         let known = group.into_iter().flat_map(|group| group.offsets.keys().copied());

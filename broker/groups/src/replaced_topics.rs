@@ -3,7 +3,8 @@
 //! Committed offsets belong to a topic id. When a topic is created again, a group without members
 //! would therefore show no lag in it. So each offset in the old topic is replaced with an empty
 //! entry for the same partition of the new one: the group reads that partition, and has committed
-//! nothing. Its next member starts as in any new topic. Queues follow the names that they store, in
+//! nothing. Kafka's consumers get offset 0 for such an entry, because by default they would start
+//! at the end, and skip the first records. Queues follow the names that they store, in
 //! `queue/topic_names.rs`.
 //!
 //! While the old topic is in the trash, its offsets stay beside the empty entries.

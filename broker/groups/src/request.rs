@@ -220,6 +220,9 @@ pub struct FetchOffsets {
     pub partitions: Option<Vec<TopicPartition>>,
     /// Whether a partition with pending offsets gets an error instead of its committed offset.
     pub requires_stable: bool,
+    /// Whether the client takes all topics of one name for the same topic, as Kafka's clients do.
+    /// In a topic that has replaced another topic, its group then begins at offset 0.
+    pub follows_names: bool,
 }
 
 /// The committed offset of a group in one partition.

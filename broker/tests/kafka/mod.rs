@@ -24,6 +24,7 @@ mod many_topics;
 #[allow(dead_code, reason = "other tests use the rest")]
 mod messages;
 mod metadata;
+mod namesakes;
 mod old_clients;
 mod operations;
 mod pipelining;

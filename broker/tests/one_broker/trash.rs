@@ -5,7 +5,8 @@ use std::fs;
 use std::path::PathBuf;
 
 use thalweg_client::{
-    Admin, CommitOffset, DeleteTopic, ErrorCode, Offset, RestoreTopic, StartAt, TopicId,
+    Admin, CommitOffset, ConsumeError, DeleteTopic, ErrorCode, Offset, RestoreTopic, StartAt,
+    TopicId,
 };
 use thalweg_harness::{copy_folder, until, until_async};
 use thalweg_test::internal::one_broker::{
@@ -111,6 +112,25 @@ async fn name_is_refused_while_a_group_reads_its_namesake() {
     within(admin.restore_topic(displace().name(TOPIC))).await.unwrap();
     assert_holds(&fixture, TOPIC, "old").await;
     assert_holds(&fixture, "newer", "new").await;
+}
+
+/// The consumer fetches by id, and would otherwise wait for records in the displaced topic.
+#[tokio::test]
+async fn consumer_without_a_group_notices_a_displacement() {
+    let fixture = Fixture::start();
+    let admin = fixture.client().admin();
+    let old = fill(&fixture, "old", &[]).await;
+    within(admin.delete_topic(TOPIC)).await.unwrap();
+    fill(&fixture, "new", &[]).await;
+    let own_client = fixture.client();
+    let consumer = own_client.consumer().assign([(TOPIC, 0, StartAt::Earliest)]);
+    let mut consumer = within(consumer.build()).await.unwrap();
+    for _ in 0..RECORDS {
+        within(consumer.next()).await.unwrap().unwrap();
+    }
+    within(admin.restore_topic(RestoreTopic::new(old).displace("newer"))).await.unwrap();
+    let error = within(consumer.next()).await.unwrap().unwrap_err();
+    assert!(matches!(error, ConsumeError::TopicDeleted { .. }), "{error}");
 }
 
 #[tokio::test]

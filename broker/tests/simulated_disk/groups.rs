@@ -57,6 +57,7 @@ fn loading_shard_never_reports_no_offset_unless_defective() {
                 epoch: MemberEpoch::NONE,
                 partitions: None,
                 requires_stable: false,
+                follows_names: false,
             };
             let answer = coordinator.ask(Request::FetchOffsets(fetch), PATIENCE).await;
             let is_loading =

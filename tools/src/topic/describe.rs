@@ -7,7 +7,7 @@ use thalweg_client::{BrokerId, ConfigSource, DescribedTopic, PartitionIndex};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::{Tiers, is_tiered};
 use thalweg_operations::topics::{
-    MINIMUM, SettingSources, TopicDescription, Validation, damage_warnings, insync_replicas_min,
+    MINIMUM, SettingSources, TopicDescription, Validation, check_warnings, insync_replicas_min,
     lagging, placement, trouble,
 };
 use thalweg_operations::values;
@@ -55,7 +55,7 @@ impl DescribeArgs {
                 describe_validation(validation, console)?;
             }
             console.flush()?;
-            for warning in damage_warnings(&admin, &self.name).await {
+            for warning in check_warnings(&admin, &self.name).await {
                 console.note(&warning);
             }
             Ok(())

@@ -146,6 +146,12 @@ kinds! {
     BalancerBlocked = "balancer-blocked", Warning, ["ThalwegBalancerBlocked"],
         "`thalweg cluster moves` shows all obstacles";
 
+    // topics
+    /// A topic in the trash has a newer namesake, which lacks its records and settings.
+    TopicCreatedAgain = "topic-created-again", Warning, [],
+        "`thalweg trash restore TOPIC --merge` joins both topics; if the deletion was intended, \
+         `thalweg trash purge TOPIC` ends this entry";
+
     // replicas
     /// The disk, folder or log of replicas is missing or unusable.
     ReplicasOffline = "replicas-offline", Problem, ["ThalwegPartitionsOffline", "ThalwegInvariantViolated"],

@@ -1,13 +1,10 @@
-//! Mirrors: the checks of their settings, the leader epochs of their partitions, and their
-//! promotion.
+//! Mirrors: the checks of their settings, and their promotion.
 //!
 //! Only a creation sets `mirror.source` and `mirror.first.epoch`. Only a promotion removes the
 //! former and sets `mirror.end.epoch`. Otherwise a tool that manages settings could end a mirror,
 //! or make a topic read-only.
 
-use std::sync::Arc;
-
-use thalweg_base::config::{MirrorSettings, MirrorState, TopicConfigError, missing_for_protection};
+use thalweg_base::config::{MirrorState, TopicConfigError, missing_for_protection};
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::mirror::{
     MIRROR_END_EPOCH, MIRROR_FIRST_EPOCH, MIRROR_SETTINGS, MIRROR_SOURCE,
@@ -16,7 +13,7 @@ use thalweg_protocol::{LeaderEpoch, TopicName};
 
 use super::partition_draft::PartitionDraft;
 use super::{Refusal, Rules, TopicChange};
-use crate::metadata::image::{Configs, Image, Partition, Topic};
+use crate::metadata::image::{Configs, Image, Topic};
 use crate::metadata::record::{MIRRORS_SINCE, Record, TopicConfigChanged};
 
 /// Checks the settings of a new topic.
@@ -67,19 +64,6 @@ pub(super) fn keep_settings(
     Ok(altered)
 }
 
-/// New partitions of a topic with these settings. In a mirror their leader epochs are above those
-/// of the source.
-pub(super) fn with_initial_epoch(
-    mut partitions: Vec<Arc<Partition>>,
-    configs: &Configs,
-) -> Vec<Arc<Partition>> {
-    let epoch = MirrorSettings::of(configs).initial_epoch();
-    for partition in partitions.iter_mut().filter(|it| it.leader_epoch < epoch) {
-        Arc::make_mut(partition).leader_epoch = epoch;
-    }
-    partitions
-}
-
 /// Ends a mirror and starts the same leader epoch in all its partitions, in one change. Returns
 /// that epoch.
 pub(crate) fn promote(
@@ -99,8 +83,7 @@ pub(crate) fn promote(
         let reason = "a mirror cannot be promoted while it awaits the store: run `thalweg remote attach` first";
         return Err(refuse(&topic.name, reason.to_owned()));
     }
-    let epochs = topic.partitions.iter().map(|partition| partition.leader_epoch);
-    let end_epoch = epochs.fold(topic.mirror().initial_epoch(), Ord::max).next();
+    let end_epoch = topic.highest_leader_epoch().max(topic.mirror().initial_epoch()).next();
     let changes = [
         (MIRROR_SOURCE.to_owned(), None),
         (MIRROR_END_EPOCH.to_owned(), Some(end_epoch.to_string())),

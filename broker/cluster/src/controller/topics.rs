@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use thalweg_base::config::{Durability, TopicConfig, TopicOverrides};
-use thalweg_protocol::{TopicId, TopicName};
+use thalweg_base::config::{Durability, MirrorSettings, TopicConfig, TopicOverrides};
+use thalweg_protocol::{LeaderEpoch, TopicId, TopicName};
 
 use super::placement::{Placement, index};
 use super::plan::Plan;
@@ -58,7 +58,8 @@ pub(crate) fn create(
     let configs = configs::of_new_topic(image, &name, replicas, asked, rules)?;
     mirrors::check_new(image, &name, &configs)?;
     protection::check_complete(&name, &configs, rules)?;
-    let partitions = with_eligible(mirrors::with_initial_epoch(partitions, &configs), &configs);
+    let partitions = with_initial_epoch(partitions, image.leader_epoch_min(&name, id), &configs);
+    let partitions = with_eligible(partitions, &configs);
     registry_topic::check(image, &name, partitions.len(), &configs)?;
     registry_topic::check_validation(image, &name, &configs, rules)?;
     let created = CreatedTopic {
@@ -292,9 +293,24 @@ fn grow(
         let lists = &asked.new_replicas;
         manual_placement::place(image, &topic.name, &placement, has, lists, Some(replicas))?
     };
-    let partitions = mirrors::with_initial_epoch(partitions, &topic.configs);
+    let epoch_min = image.leader_epoch_min(&topic.name, topic.id);
+    let partitions = with_initial_epoch(partitions, epoch_min, &topic.configs);
     let partitions = with_eligible(partitions, &topic.configs);
     Ok(Some(PartitionsAdded { topic: topic.id, partitions }.into()))
+}
+
+/// Starts new partitions at the lowest leader epoch that the name of their topic allows. In a
+/// mirror, that epoch is also above those of the source.
+fn with_initial_epoch(
+    mut partitions: Vec<Arc<Partition>>,
+    epoch_min: LeaderEpoch,
+    configs: &Configs,
+) -> Vec<Arc<Partition>> {
+    let epoch = MirrorSettings::of(configs).initial_epoch().max(epoch_min);
+    for partition in partitions.iter_mut().filter(|it| it.leader_epoch < epoch) {
+        Arc::make_mut(partition).leader_epoch = epoch;
+    }
+    partitions
 }
 
 /// Makes the replicas on fenced brokers eligible where the ISR of a new partition is too small to

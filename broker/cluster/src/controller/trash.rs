@@ -1,15 +1,17 @@
 //! Puts deleted topics into the trash, restores them, and purges them.
 //!
-//! Neither a deletion nor a restore changes a partition's entry, so the replicas of a topic in the
-//! trash are treated like all others. `purging.rs` decides when a topic is purged.
+//! A deletion changes no partition's entry, so the replicas of a topic in the trash are treated
+//! like all others. A restore raises leader epochs if another topic has had the name
+//! (`metadata/former_names.rs`). `purging.rs` decides when a topic is purged.
 
 use std::sync::Arc;
 
 use thalweg_base::config::TopicConfig;
 use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::mirror::MIRROR_FIRST_EPOCH;
-use thalweg_protocol::{TimestampMs, TopicId};
+use thalweg_protocol::{LeaderEpoch, TimestampMs, TopicId};
 
+use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
 use super::topics::{check_new_name, find_deletable};
 use super::{Refusal, Rules, TopicSelector, registry_topic};
@@ -83,22 +85,42 @@ pub(crate) fn restore(image: &Image, order: &RestoreOrder) -> Result<Vec<Record>
     let topic = image.topic(id).filter(|topic| topic.is_trashed());
     let topic = topic.ok_or(Refusal::NotInTrash { id })?;
     let mut plan = Plan::on(image);
+    let mut epoch_min = LeaderEpoch::FIRST;
     if let Some(newer) = image.topic_named(&order.name) {
         let Some(displaced_name) = &order.displaced_name else {
             return Err(Refusal::NameTaken { name: newer.name.clone() });
         };
         // Its clients lose it as in a deletion, so the same topics are refused.
         find_deletable(image, &TopicSelector::Id { id: newer.id })?;
-        plan.add(vec![rename(image, newer, displaced_name)?])?;
+        // Consumers that fetch by id would go on reading the displaced topic. A new epoch makes
+        // them look their name up again, but its leaders tell them that epoch first.
+        let new_epoch = newer.highest_leader_epoch().next();
+        epoch_min = rename(&mut plan, newer, displaced_name, new_epoch)?.next();
     }
-    plan.add(vec![rename(plan.image(), topic, &order.name)?])?;
+    rename(&mut plan, topic, &order.name, epoch_min)?;
     Ok(plan.into_records())
 }
 
-fn rename(image: &Image, topic: &Topic, name: &str) -> Result<Record, Refusal> {
+/// Gives a topic the name, and raises its leader epochs to `epoch_min` or to the minimum for that
+/// name. Returns the higher of both.
+fn rename(
+    plan: &mut Plan,
+    topic: &Topic,
+    name: &str,
+    epoch_min: LeaderEpoch,
+) -> Result<LeaderEpoch, Refusal> {
+    let image = plan.image();
     let name = check_new_name(image, name, false)?;
     registry_topic::check(image, &name, topic.partitions.len(), &topic.configs)?;
-    Ok(TopicRenamed { topic: topic.id, name, trashed: None }.into())
+    let epoch = image.leader_epoch_min(&name, topic.id).max(epoch_min);
+    let mut records = vec![TopicRenamed { topic: topic.id, name, trashed: None }.into()];
+    for partition in topic.partitions.iter().filter(|it| it.leader_epoch < epoch) {
+        let mut draft = PartitionDraft::new(topic, partition);
+        draft.skip_to_epoch(epoch);
+        records.extend(draft.finish());
+    }
+    plan.add(records)?;
+    Ok(epoch)
 }
 
 /// Purges a topic, unless it has another mark than the sender of the request has seen.

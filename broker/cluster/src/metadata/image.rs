@@ -23,6 +23,7 @@ use self::topics::Topics;
 use super::cluster_settings::ClusterSettings;
 use super::entry_id::{MetadataIndex, Term};
 use super::field::fields;
+use super::former_names::FormerNames;
 use super::group_configs::GroupConfigs;
 use super::moves::Move;
 use super::producer_owners::ProducerOwners;
@@ -398,6 +399,11 @@ impl Topic {
         self.mirror().state == MirrorState::Mirror
     }
 
+    pub(crate) fn highest_leader_epoch(&self) -> LeaderEpoch {
+        let epochs = self.partitions.iter().map(|partition| partition.leader_epoch);
+        epochs.fold(LeaderEpoch::FIRST, Ord::max)
+    }
+
     /// The ids of its partitions.
     pub fn partition_ids(&self) -> impl Iterator<Item = TopicPartition> {
         self.partitions.iter().map(|partition| TopicPartition::new(self.id, partition.index))
@@ -448,6 +454,7 @@ pub struct Image {
     pub(crate) topics: Topics,
     /// The ids of recently deleted topics, in order of deletion.
     pub(crate) deleted: Arc<VecDeque<TopicId>>,
+    pub(super) former_names: FormerNames,
     /// Responses to recent requests that changed the metadata, in order.
     pub(crate) answered: Arc<VecDeque<AnsweredRequest>>,
     /// The first producer id that is not reserved yet.
@@ -478,6 +485,7 @@ impl Default for Image {
             settings: Arc::default(),
             topics: Topics::default(),
             deleted: Arc::default(),
+            former_names: FormerNames::default(),
             answered: Arc::default(),
             producer_next: ProducerId::new(0),
             producer_owners: ProducerOwners::default(),
@@ -626,6 +634,23 @@ impl Image {
     /// The topics in the trash with their marks, by id. Visits no other topic.
     pub fn trash(&self) -> impl Iterator<Item = (&Arc<Topic>, &Trashed)> {
         self.topics.trashed().filter_map(|topic| Some((topic, topic.trashed.as_ref()?)))
+    }
+
+    /// The topics in the trash that have had this name, in the order of their deletion.
+    pub fn trashed_named<'a>(
+        &'a self,
+        name: &str,
+    ) -> impl DoubleEndedIterator<Item = &'a Arc<Topic>> + use<'a> {
+        self.topics.trashed_named(name)
+    }
+
+    /// The lowest leader epoch that a partition of `topic` may have under this name: above the
+    /// epochs of all other topics that have had the name. `former_names.rs` has the reason.
+    pub(crate) fn leader_epoch_min(&self, name: &TopicName, topic: TopicId) -> LeaderEpoch {
+        let others = self.trashed_named(name.as_str()).filter(|other| other.id != topic);
+        let in_trash = others.map(|other| other.highest_leader_epoch()).max();
+        let highest = in_trash.max(self.former_names.highest_epoch(name));
+        highest.map_or(LeaderEpoch::FIRST, LeaderEpoch::next)
     }
 
     pub const fn has_trash(&self) -> bool {

@@ -6,6 +6,7 @@ pub(crate) mod delta;
 pub(crate) mod entry_id;
 pub(crate) mod exported_access;
 pub(crate) mod field;
+pub(crate) mod former_names;
 pub(crate) mod group_configs;
 pub(crate) mod image;
 mod invariants;

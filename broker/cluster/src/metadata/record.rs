@@ -221,6 +221,7 @@ kinds! {
     StoreClaimChanged = 37, versions [5, 6];
     StoreProblemChanged = 38, versions [5];
     TopicRenamed = 39, versions [7];
+    NamesLost = 40, versions [8];
 }
 
 fields! {
@@ -334,6 +335,12 @@ fields! {
     pub struct TopicsGone {
         /// Their ids, in order of deletion.
         pub topics: Vec<TopicId>,
+    }
+
+    /// Names that topics have lost before a snapshot was taken.
+    pub struct NamesLost {
+        /// The oldest first, each with the highest leader epoch of its former topics.
+        pub names: Vec<(TopicName, LeaderEpoch)>,
     }
 
     /// Responses to requests that changed the metadata. A repeated request gets the same response,

@@ -10,8 +10,8 @@ use super::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     ClusterCreated, ClusterRecovered, DirectoryAssigned, DirectoryRegistered, DrainChanged,
     HeadsChanged, METADATA_VERSION, PartitionChanged, PartitionsAdded, ProducerIdsGranted,
-    ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE, TopicConfigChanged, TopicCreated,
-    TopicRenamed,
+    ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE, SHARING_SINCE, TopicConfigChanged,
+    TopicCreated, TopicRenamed,
 };
 use super::replay_error::ReplayError;
 use super::request_id::AnsweredRequest;
@@ -89,6 +89,12 @@ impl Image {
             Record::TopicDeleted(record) => self.delete_topic(record.topic),
             Record::TopicsGone(record) => {
                 self.remember_deleted(&record.topics);
+                Ok(())
+            }
+            Record::NamesLost(record) => {
+                for (name, epoch) in &record.names {
+                    self.former_names.remember(name, *epoch);
+                }
                 Ok(())
             }
             Record::RequestsAnswered(record) => {
@@ -333,13 +339,25 @@ impl Image {
     }
 
     fn rename_topic(&mut self, record: &TopicRenamed) -> Result<(), ReplayError> {
-        let id = self.known_topic("TopicRenamed", record.topic)?.id;
+        let old = Arc::clone(self.known_topic("TopicRenamed", record.topic)?);
+        let id = old.id;
         let name = record.name.clone();
         if let Some(other) = self.topics.named(name.as_str()).filter(|other| other.id != id) {
             return Err(ReplayError::TopicExists { topic: other.id, name });
         }
+        let public_name = record.trashed.as_ref().map_or(&name, |trashed| &trashed.name);
+        if public_name != old.public_name() {
+            self.remember_name(&old);
+        }
         self.topics.rename(id, name, record.trashed.clone());
         Ok(())
+    }
+
+    /// Remembers the name that a topic loses. A snapshot of an earlier version cannot keep it.
+    fn remember_name(&mut self, topic: &Topic) {
+        if self.metadata_version >= SHARING_SINCE {
+            self.former_names.remember(topic.public_name(), topic.highest_leader_epoch());
+        }
     }
 
     fn add_partitions(&mut self, record: &PartitionsAdded) -> Result<(), ReplayError> {
@@ -378,6 +396,7 @@ impl Image {
         if topic.is_tiered() {
             self.tiering.forget(id, topic.partition_ids());
         }
+        self.remember_name(&topic);
         // Older releases cannot read a record of deleted topics.
         if self.metadata_version >= SEVERAL_BROKERS_SINCE {
             self.remember_deleted(&[id]);

@@ -9,9 +9,9 @@ use super::image::{Image, Topic};
 use super::record::{
     AclsChanged, BrokerFenceChanged, BrokerRegistered, BrokerRemoved, ClusterCreated,
     ClusterRecovered, CredentialsChanged, DrainChanged, GroupConfigChanged, HeadsChanged,
-    ProducerIdsGranted, ProducerIdsReserved, QuotaChanged, Record, RequestsAnswered, SaltKeyChosen,
-    SettingsChanged, SicknessChanged, StoreClaimChanged, StoreProblemChanged, TopicCreated,
-    TopicsGone, VotersChanged, VotersChosen,
+    NamesLost, ProducerIdsGranted, ProducerIdsReserved, QuotaChanged, Record, RequestsAnswered,
+    SaltKeyChosen, SettingsChanged, SicknessChanged, StoreClaimChanged, StoreProblemChanged,
+    TopicCreated, TopicsGone, VotersChanged, VotersChosen,
 };
 use super::tiering::{StoreClaim, Tiering};
 use super::voters::Voters;
@@ -55,6 +55,10 @@ impl Image {
         if !self.deleted.is_empty() {
             let topics = self.deleted.iter().copied().collect();
             records.push(TopicsGone { topics }.into());
+        }
+        let names = self.former_names.entries();
+        if !names.is_empty() {
+            records.push(NamesLost { names }.into());
         }
         if !self.answered.is_empty() {
             let answers = self.answered.iter().cloned().collect();

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use thalweg_tiering::Cache;
 use tokio_util::sync::CancellationToken;
 
+use super::namesake_readers::NamesakeReaders;
 use super::pacing::Pacer;
 use super::search_pool::SearchPool;
 use super::validation::Validator;
@@ -36,6 +37,7 @@ pub struct Services {
     pub validator: Validator,
     pub compactor: CompactorHandle,
     pub purger: Purger,
+    pub namesake_readers: Arc<NamesakeReaders>,
     /// Checks batches that decompress to many bytes.
     pub decompressor: Decompressor,
     /// Compresses batches for topics that have a codec of their own.

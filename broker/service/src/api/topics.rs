@@ -232,7 +232,7 @@ const DELAY_MAX: Duration = Duration::from_millis(200);
 
 /// Creates topics with the default settings, and waits until they can be used. The wait is short if
 /// another response of the connection waits for this one. Returns the reason for each topic that
-/// cannot be used yet.
+/// cannot be used yet. The namesake of a topic in the trash gets its number of partitions.
 pub(super) async fn create_missing(
     services: &Arc<Services>,
     names: Vec<String>,
@@ -241,6 +241,7 @@ pub(super) async fn create_missing(
 ) -> Vec<(String, Failure)> {
     let context = Context { timeout: context.timeout.min(within), ..context.clone() };
     let deadline = Instant::now() + context.timeout;
+    let image = services.metadata.image();
     let topic = |name: &String| {
         // A client that comes before the start has created this topic must not give it the
         // defaults.
@@ -248,7 +249,12 @@ pub(super) async fn create_missing(
         // Only Kafka's clients create topics in this way.
         let usual =
             || NewTopic { name: name.clone(), needs_metric_name: true, ..NewTopic::default() };
-        wanted.map_or_else(usual, wanted_topic)
+        let mut topic = wanted.map_or_else(usual, wanted_topic);
+        // Each key keeps its partition, so that a restore can join both topics.
+        if let Some(deleted) = image.trashed_named(name).next_back() {
+            topic.partitions = i32::try_from(deleted.partitions.len()).ok();
+        }
+        topic
     };
     let request = Create {
         topics: names.iter().map(topic).collect(),

@@ -85,6 +85,10 @@ async fn check_and_restore(
     };
     let name = name.unwrap_or_else(|| topic.public_name().to_string());
     check_groups(services, context, &name, &newer_namesakes(&image, topic, &name)).await?;
+    // A repeated request finds the topic restored.
+    if topic.is_trashed() {
+        check_readers(services, &name, id)?;
+    }
     if check_groups_only {
         return Ok(());
     }
@@ -138,6 +142,17 @@ async fn check_groups(
         }
     }
     Ok(())
+}
+
+/// Refuses the name while a Kafka consumer on this broker has a position in another topic of that
+/// name, even if that topic is purged, or the consumer is no member of a group.
+fn check_readers(services: &Services, name: &str, restored: TopicId) -> Result<(), Failure> {
+    let Some(client) = services.namesake_readers.find(name, restored) else { return Ok(()) };
+    let message = format!(
+        "consumer {client} reads a newer topic {name}, and would skip records of the restored topic: stop the \
+         consumers of that topic first, or restore the topic under another name"
+    );
+    Err(Failure::new(ErrorCode::GroupNotEmpty, message))
 }
 
 fn reads(group: &DescribedGroup, name: &str, namesakes: &BTreeSet<TopicId>) -> bool {

@@ -16,7 +16,7 @@ use super::old_produce::{is_old_produce, refuse};
 use super::request::{RequestContext, translator_for};
 use super::session::{FetchSession, SessionSize};
 use super::share_sessions::{SessionHolder, ShareSessions};
-use crate::api::{Services, View};
+use crate::api::{NamesakeReader, Services, View};
 use crate::auth::Rights;
 use crate::cluster::MetadataHandle;
 use crate::frontend::IncomingRequest;
@@ -30,6 +30,7 @@ pub(crate) struct Codec {
     /// Responses change it, too. After a panic, a response at worst repeats what the client knows.
     fetch_session: Arc<Mutex<FetchSession>>,
     damage_log: Arc<DamageLog>,
+    namesake_reader: NamesakeReader,
     share_sessions: SessionHolder,
     queues: Queues,
 }
@@ -45,6 +46,7 @@ impl Codec {
             listener,
             fetch_session: Arc::default(),
             damage_log: Arc::default(),
+            namesake_reader: NamesakeReader::new(Arc::clone(&services.namesake_readers)),
             share_sessions: SessionHolder::new(Arc::clone(share_sessions)),
             queues: services.queues.clone(),
         }
@@ -80,6 +82,7 @@ impl Codec {
             listener: &self.listener,
             fetch_session: &self.fetch_session,
             damage_log: &self.damage_log,
+            namesake_reader: &self.namesake_reader,
             share_sessions: &self.share_sessions,
             message: PhantomData,
         };

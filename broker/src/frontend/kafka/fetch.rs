@@ -78,6 +78,7 @@ fn translate_begun(
     request.items.reserve_exact(count);
     for topic in message.topics {
         let id = asked.topic(&context.view, topic.topic, topic.topic_id);
+        context.namesake_reader.note_fetch(&context.view, id);
         request.items.extend(topic.partitions.into_iter().map(|partition| Item {
             partition: asked.partition(id, partition.partition),
             leader_epoch: partition.current_leader_epoch,

@@ -17,7 +17,7 @@ use super::error::report_internal;
 use super::old_format::{OLD_FORMAT_ADVICE, has_old_format};
 use super::session::FetchSession;
 use super::share_sessions::SessionHolder;
-use crate::api::{Call, Failure, View};
+use crate::api::{Call, Failure, NamesakeReader, View};
 use crate::frontend::{
     EncodedResponse, Exchange, IncomingRequest, Reply, RequestKind, ThrottleTime, Work,
 };
@@ -43,6 +43,7 @@ pub(super) struct RequestContext<'a, R> {
     pub(super) fetch_session: &'a Arc<Mutex<FetchSession>>,
     /// The damage that was logged for the connection.
     pub(super) damage_log: &'a Arc<DamageLog>,
+    pub(super) namesake_reader: &'a NamesakeReader,
     /// The share sessions of the broker, as the connection uses them.
     pub(super) share_sessions: &'a SessionHolder,
     pub(super) message: PhantomData<fn(R)>,
@@ -58,6 +59,7 @@ impl<'a> RequestContext<'a, ()> {
             listener,
             fetch_session,
             damage_log,
+            namesake_reader,
             share_sessions,
             ..
         } = self;
@@ -68,6 +70,7 @@ impl<'a> RequestContext<'a, ()> {
             listener,
             fetch_session,
             damage_log,
+            namesake_reader,
             share_sessions,
             message: PhantomData,
         }

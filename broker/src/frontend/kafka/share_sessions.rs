@@ -113,10 +113,11 @@ impl SessionHolder {
             Session { holder: self.number, epoch, partitions: BTreeSet::new() }
         });
         session.epoch = epoch.checked_add(1).unwrap_or(1);
-        session.partitions.extend(added);
+        // Forget first: librdkafka both forgets and adds the partitions of a topic that has returned.
         for at in forgotten {
             session.partitions.remove(at);
         }
+        session.partitions.extend(added);
         let held = table.held.get(&session.holder).unwrap_or(&0) + session.partitions.len();
         if table.sessions.len() >= SESSIONS_MAX
             || held > HOLDER_PARTITIONS_MAX
@@ -177,6 +178,15 @@ mod tests {
         assert_eq!(advance(SESSIONS_MAX, OPENS), Err(ErrorCode::SHARE_SESSION_LIMIT_REACHED));
         assert_eq!([advance(0, 1), advance(1, OPENS), advance(2, CLOSES)], [Ok(()); 3]);
         assert_eq!(advance(SESSIONS_MAX, OPENS), Ok(()));
+    }
+
+    #[test]
+    fn partition_that_is_forgotten_and_added_stays() {
+        let holder = SessionHolder::new(sessions());
+        let both =
+            [0, 1].map(|index| TopicPartition::new(TopicId::NONE, PartitionIndex::new(index)));
+        holder.advance(key(0), OPENS, &both, &[]).unwrap();
+        assert_eq!(holder.advance(key(0), 1, &both[..1], &both).unwrap(), both[..1]);
     }
 
     #[test]

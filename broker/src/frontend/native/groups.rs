@@ -92,6 +92,7 @@ impl Translate for native::FetchOffsetsRequest {
             epoch,
             partitions: topics.map(partitions),
             requires_stable: true,
+            follows_names: false,
         };
         let encoder = context.encoder(Effect::Read, |items: Vec<_>| {
             Reply::new(error_codes(&items), native::FetchOffsetsResponse { topics: offsets(items) })

@@ -305,6 +305,7 @@ impl Parts {
             ),
             compactor,
             purger: self.purger(),
+            namesake_readers: Arc::default(),
             decompressor,
             recompression: Recompression::default(),
             pacer: Pacer::new(

@@ -267,6 +267,7 @@ impl OneShard {
             epoch: MemberEpoch::NONE,
             partitions: Some(vec![self.events]),
             requires_stable: false,
+            follows_names: false,
         };
         match self.ask(Request::FetchOffsets(fetch))? {
             Answer::Offsets(offsets) => Ok(offsets[0].1.as_ref().unwrap().offset.get()),

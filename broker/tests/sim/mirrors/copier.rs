@@ -305,6 +305,7 @@ pub async fn read_offsets(link: &Link) -> Option<BTreeMap<GroupKey, OurOffset>> 
         epoch: MemberEpoch::NONE,
         partitions: Some(link.layout.mirrors.clone()),
         requires_stable: false,
+        follows_names: false,
     });
     let reply = link.ask(link.layout.shard, Body::Shard(request)).await.ok()?;
     let Reply::Shard(Answer::Offsets(each)) = reply else { panic!("no offsets in {reply:?}") };

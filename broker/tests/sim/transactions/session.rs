@@ -93,6 +93,7 @@ impl Session {
                 epoch: MemberEpoch::NONE,
                 partitions: Some(vec![input]),
                 requires_stable: true,
+                follows_names: false,
             })),
             Step::ReadInput(offset) => Body::Read(offset),
             Step::Enlist(at) => {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use thalweg_broker::cluster::{Image, Purge, PurgeReason, Topic, Trashed};
+use thalweg_broker::cluster::{Image, Partition, Purge, PurgeReason, Topic, Trashed};
 use thalweg_protocol::{TimestampMs, TopicId};
 
 use crate::broker::PurgeDecision;
@@ -72,7 +72,7 @@ impl Checks {
                 (Some(old), Some(new)) if old.name != new.name => {
                     totals.note(renaming(old, new), 1);
                     let is_one_entry = image.index() == before.index().next();
-                    ensure(!is_one_entry || differs_only_in_name(old, new), || {
+                    ensure(!is_one_entry || differs_only_in_name_and_epochs(old, new), || {
                         format!("renaming has changed {old:?} to {new:?}")
                     })?;
                 }
@@ -106,6 +106,14 @@ fn renaming(old: &Topic, new: &Topic) -> Occurrence {
     }
 }
 
-fn differs_only_in_name(old: &Topic, new: &Topic) -> bool {
-    old.partitions == new.partitions && old.configs == new.configs && old.factor == new.factor
+fn differs_only_in_name_and_epochs(old: &Topic, new: &Topic) -> bool {
+    // Epochs rise if the name passes from one topic to another.
+    let is_same = |(old, new): (&Arc<Partition>, &Arc<Partition>)| {
+        let Partition { leader_epoch, partition_epoch, .. } = **old;
+        **old == Partition { leader_epoch, partition_epoch, ..Partition::clone(new) }
+    };
+    old.partitions.len() == new.partitions.len()
+        && old.partitions.iter().zip(&new.partitions).all(is_same)
+        && old.configs == new.configs
+        && old.factor == new.factor
 }

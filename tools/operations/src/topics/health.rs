@@ -3,25 +3,31 @@
 use std::time::Duration;
 
 use thalweg_base::ProblemKind;
-use thalweg_client::{Admin, BrokerId, DescribedPartition, DescribedTopic, PartitionIndex};
+use thalweg_client::{
+    Admin, BrokerId, ClusterProblem, DescribedPartition, DescribedTopic, PartitionIndex,
+};
 
 use crate::values;
 
 /// A description must not wait long for the check of a cluster whose brokers are silent.
 const CHECK_MAX: Duration = Duration::from_secs(1);
 
-/// The findings of the cluster's check about damaged records of a topic, which the descriptions of
-/// its partitions lack. Empty if the check is slow or forbidden.
-pub async fn damage_warnings(admin: &Admin, topic: &str) -> Vec<String> {
+/// The findings of the cluster's check that the description of a topic lacks: damaged records, and
+/// a deleted topic of the same name. Empty if the check is slow or forbidden.
+pub async fn check_warnings(admin: &Admin, topic: &str) -> Vec<String> {
     let check = Box::pin(async { admin.survey().await?.problems(None).await });
     let Ok(Ok(found)) = tokio::time::timeout(CHECK_MAX, check).await else { return Vec::new() };
-    let codes = [ProblemKind::ReplicasDamaged, ProblemKind::RecordsLost].map(ProblemKind::code);
-    let damages = found.problems.iter().filter(|problem| {
-        codes.contains(&problem.code.as_str()) && problem.topics.iter().any(|name| name == topic)
-    });
-    damages
-        .map(|damage| format!("warning: {}; see `thalweg cluster check`", damage.message))
-        .collect()
+    let warning = |problem: &ClusterProblem| match ProblemKind::from_code(&problem.code)? {
+        ProblemKind::ReplicasDamaged | ProblemKind::RecordsLost => {
+            Some(format!("warning: {}; see `thalweg cluster check`", problem.message))
+        }
+        ProblemKind::TopicCreatedAgain => {
+            Some(format!("warning: {}\n  hint: {}", problem.message, problem.remedy.as_ref()?))
+        }
+        _ => None,
+    };
+    let concerns = |problem: &&ClusterProblem| problem.topics.iter().any(|name| name == topic);
+    found.problems.iter().filter(concerns).filter_map(warning).collect()
 }
 
 /// The replicas that are far behind, if a partition has records that wait for one. Empty if no

@@ -24,7 +24,7 @@ pub use delete::{
     delete_records, deletion_outlook, plan_deletion, space_warnings,
 };
 pub use describe::{PartitionDescription, SettingSources, TopicDescription, TopicSetting};
-pub use health::{damage_warnings, lagging, out_of_sync, placement, trouble};
+pub use health::{check_warnings, lagging, out_of_sync, placement, trouble};
 pub use key_order::{moved_keys_note, overtaking_warnings};
 pub(crate) use list::prefix_of;
 pub use list::{ListedTopic, TopicNames, TopicSummary, count_hidden, is_pattern, list, select};

@@ -50,6 +50,23 @@ fn restored_topic_has_its_records_settings_and_offsets() {
 }
 
 #[test]
+fn check_and_description_name_a_topic_that_was_created_again() {
+    let (_folder, broker) = broker();
+    create(&broker, "orders", "1\n");
+    run(&broker, "topic delete orders --yes").good();
+    create(&broker, "orders", "2\n");
+    let has_hint = |line| {
+        let ran = run(&broker, line).good();
+        (ran.stdout + &ran.stderr).contains("`thalweg trash restore orders --merge`")
+    };
+    assert!(has_hint("cluster check"));
+    // A description does not wait for a slow check.
+    until_blocking("the description has the hint", || has_hint("topic describe orders"));
+    run(&broker, "trash purge orders --yes").good();
+    assert!(!has_hint("cluster check"));
+}
+
+#[test]
 fn group_that_looks_unused_is_not_deleted_unknowingly() {
     let (_folder, broker) = broker();
     create(&broker, "orders", "1\n2\n");

@@ -1,12 +1,18 @@
 //! The trash: deleting, restoring, and the reasons for a purge.
 
+use std::collections::BTreeMap;
+
 use thalweg_base::config::TopicOverrides;
 use thalweg_protocol::mirror::{MIRROR_FIRST_EPOCH, MIRROR_SOURCE};
-use thalweg_protocol::{ErrorCode, TimestampMs};
+use thalweg_protocol::{ErrorCode, TimestampMs, TopicName};
 
 use super::*;
-use crate::controller::{Deletion, RestoreOrder, TopicSelector, plan_new_cluster, recover};
-use crate::metadata::record::{UPKEEP_SINCE, WITNESSES_SINCE};
+use crate::check::{Contact, check};
+use crate::controller::{
+    Deletion, RestoreOrder, TopicChange, TopicSelector, plan_new_cluster, recover,
+};
+use crate::metadata::former_names::FORMER_NAMES_MAX;
+use crate::metadata::record::{NamesLost, UPKEEP_SINCE, WITNESSES_SINCE};
 use crate::metadata::trashed::Trashed;
 use crate::purging::{Purge, PurgeFacts, PurgeReason, TrashOnDisk, due_purges};
 use crate::usage::DiskUsage;
@@ -62,6 +68,16 @@ impl Cluster {
             ControllerResponse::TopicsDeleted { mut topics } => topics.pop().unwrap(),
             other => panic!("{other:?}"),
         }
+    }
+
+    fn delete_for_good(&mut self, id: TopicId) {
+        let topics = vec![TopicSelector::Id { id }];
+        self.submit(&ControllerRequest::DeleteTopics { topics }).unwrap();
+    }
+
+    fn epochs(&self, name: &str) -> Vec<i32> {
+        let partitions = &self.image.topic_named(name).unwrap().partitions;
+        partitions.iter().map(|partition| partition.leader_epoch.get()).collect()
     }
 
     fn live_names(&self) -> Vec<&str> {
@@ -188,6 +204,127 @@ fn namesake_needs_another_name_or_is_displaced() {
     cluster.trash("t");
     cluster.untrash(old, "older", Some("unused")).unwrap();
     assert_eq!(cluster.live_names(), ["newer", "older", "other"]);
+}
+
+#[test]
+fn namesake_begins_above_the_epochs_of_its_name() {
+    for leaves in ["into the trash", "purged", "for good", "renamed"] {
+        let mut cluster = Cluster::with_partition(&[]);
+        let old = at(0).topic;
+        cluster.fence(2);
+        cluster.unfence(2, &[]);
+        assert_eq!(cluster.epochs("t"), [1]);
+        if leaves == "for good" {
+            cluster.delete_for_good(old);
+        } else {
+            cluster.trash("t");
+        }
+        if leaves == "purged" {
+            cluster.purge_marked(old, cluster.mark_of(old)).unwrap();
+        } else if leaves == "renamed" {
+            cluster.untrash(old, "other", None).unwrap();
+        }
+        assert_eq!(restored(&cluster.image), cluster.image, "{leaves}");
+        cluster.create(new_topic("t", 2, 1));
+        let change =
+            TopicChange { name: "t".to_owned(), partitions: Some(3), ..Default::default() };
+        let changes = vec![change];
+        cluster.submit(&ControllerRequest::AlterTopics { changes, validate_only: false }).unwrap();
+        assert_eq!(cluster.epochs("t"), [2, 2, 2], "{leaves}");
+        cluster.create(new_topic("unrelated", 1, 1));
+        assert_eq!(cluster.epochs("unrelated"), [0]);
+    }
+}
+
+/// Random creations, deletions, purges, restores and elections of topics with three names.
+#[test]
+fn epochs_rise_whenever_a_name_changes_its_topic() {
+    const NAMES: [&str; 3] = ["a", "b", "c"];
+    let mut changes = 0;
+    for seed in 0..20 {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut cluster = Cluster::of(3);
+        // The last topic of each name, and the highest epoch that clients have seen for the name.
+        let mut seen = BTreeMap::new();
+        for _ in 0..60 {
+            let name = NAMES[random.usize(..3)];
+            let live = cluster.image.topic_named(name).map(|topic| topic.id);
+            let trash: Vec<_> = cluster.image.trash().map(|(topic, _)| topic.id).collect();
+            match (random.u8(..6), live, random.choice(trash)) {
+                (0, Some(id), _) => cluster.delete_for_good(id),
+                (1, _, Some(id)) => drop(cluster.purge_marked(id, cluster.mark_of(id))),
+                (2 | 3, _, Some(id)) => drop(cluster.untrash(id, name, random.choice(NAMES))),
+                (4, Some(_), _) => {
+                    let broker = random.i32(2..=3);
+                    cluster.fence(broker);
+                    cluster.unfence(broker, &[]);
+                }
+                (_, Some(_), _) => assert!(cluster.trash(name).expiry.is_some()),
+                (_, None, _) => cluster.create(new_topic(name, random.i32(1..4), 3)),
+            }
+            for topic in cluster.image.live_topics() {
+                let epochs = cluster.epochs(topic.name.as_str());
+                let (id, highest) = seen.entry(topic.name.clone()).or_insert((topic.id, -1));
+                if std::mem::replace(id, topic.id) != topic.id {
+                    changes += 1;
+                    assert!(epochs.iter().all(|epoch| *epoch > *highest), "seed {seed}: {topic:?}");
+                }
+                *highest = epochs.into_iter().fold(*highest, Ord::max);
+            }
+        }
+        assert_eq!(restored(&cluster.image), cluster.image);
+    }
+    assert!(changes > 100, "{changes}");
+}
+
+#[test]
+fn earlier_metadata_knows_only_the_epochs_in_the_trash() {
+    let mut cluster = Cluster::of(0);
+    cluster.rules.metadata_version_first = UPKEEP_SINCE;
+    cluster.register(registration(1));
+    cluster.unfence(1, &[]);
+    let old = cluster.fill_trash("t", 1);
+    cluster.create_with_age("t", None, &[]);
+    assert_eq!(cluster.epochs("t"), [1]);
+    cluster.untrash(old, "t", Some("newer")).unwrap();
+    assert_eq!([cluster.epochs("newer"), cluster.epochs("t")], [[2], [3]]);
+    cluster.delete_for_good(old);
+    let records = cluster.image.to_records();
+    assert!(records.iter().all(|record| record.since() <= UPKEEP_SINCE), "{records:?}");
+}
+
+#[test]
+fn only_the_last_names_are_remembered() {
+    let name = |number| TopicName::new(&format!("t{number}")).unwrap();
+    let numbers = (0..FORMER_NAMES_MAX).chain([0, FORMER_NAMES_MAX]);
+    let names = numbers.map(|number| (name(number), LeaderEpoch::new(4))).collect();
+    let mut image = Cluster::of(1).image;
+    image.replay(&NamesLost { names }.into()).unwrap();
+    let epoch_min = |number| image.leader_epoch_min(&name(number), TopicId::NONE).get();
+    assert_eq!([0, 1, 2, FORMER_NAMES_MAX].map(epoch_min), [5, 0, 5, 5]);
+}
+
+#[test]
+fn check_names_a_topic_that_was_created_again() {
+    let mut cluster = Cluster::of(1);
+    let warnings = |cluster: &Cluster, hidden: &str| {
+        let contact = Contact { is_current: true, ..Contact::default() };
+        let result = check(&cluster.image, &contact, None, &|name| name != hidden);
+        assert!(result.passes(), "{result:?}");
+        let option = |remedy: &str| remedy.split('`').nth(1).unwrap().to_owned();
+        result.warnings.iter().map(|warning| option(&warning.remedy)).collect::<Vec<_>>()
+    };
+    let old = cluster.fill_trash("same", DAY);
+    cluster.fill_trash("wider", DAY);
+    assert!(warnings(&cluster, "").is_empty());
+    cluster.create_with_age("same", Some(0), &[]);
+    cluster.create(new_topic("wider", 2, 1));
+    let merge = "thalweg trash restore same --merge";
+    assert_eq!(warnings(&cluster, ""), [merge, "thalweg trash restore wider --displace NAME"]);
+    assert_eq!(warnings(&cluster, "wider"), [merge]);
+    cluster.trash("same");
+    cluster.untrash(old, "same", None).unwrap();
+    assert!(warnings(&cluster, "wider").is_empty());
 }
 
 #[test]

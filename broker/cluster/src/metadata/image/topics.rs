@@ -3,9 +3,10 @@
 //! A clone shares everything, and a change copies only the changed topic and the paths to it.
 //! Invariant: the indexes and counts depend on the present topics alone, not on their history.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use thalweg_protocol::{TopicId, TopicName, TopicPartition};
+use thalweg_protocol::{TimestampMs, TopicId, TopicName, TopicPartition};
 
 use super::replica_counts::ReplicaCounts;
 use super::{Configs, Factor, Partition, Topic};
@@ -39,6 +40,8 @@ pub(crate) struct Topics {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct TrashSummary {
     ids: SharedMap<TopicId, ()>,
+    /// The topics by their former name, each with the time of its deletion.
+    by_name: SharedMap<TopicName, BTreeSet<(TimestampMs, TopicId)>>,
     count: usize,
     partition_count: usize,
 }
@@ -99,6 +102,13 @@ impl Topics {
 
     pub(super) fn trashed(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.trash.ids.iter().filter_map(|(id, ())| self.get(*id))
+    }
+
+    pub(super) fn trashed_named<'a>(
+        &'a self,
+        name: &str,
+    ) -> impl DoubleEndedIterator<Item = &'a Arc<Topic>> + use<'a> {
+        self.trash.by_name.get(name).into_iter().flatten().filter_map(|(_, id)| self.get(*id))
     }
 
     pub(super) fn unsettled(&self) -> impl Iterator<Item = (&Arc<Topic>, &Arc<Partition>)> {
@@ -196,16 +206,26 @@ impl Topics {
 
 impl TrashSummary {
     fn add(&mut self, topic: &Topic) {
-        if topic.is_trashed() {
+        if let Some(trashed) = &topic.trashed {
             set_member(&mut self.ids, topic.id, true);
+            self.by_name.update(trashed.name.clone(), |namesakes| {
+                let mut namesakes = namesakes.unwrap_or_default();
+                namesakes.insert((trashed.deleted, topic.id));
+                Some(namesakes)
+            });
             self.count += 1;
             self.partition_count += topic.partitions.len();
         }
     }
 
     fn remove(&mut self, topic: &Topic) {
-        if topic.is_trashed() {
+        if let Some(trashed) = &topic.trashed {
             set_member(&mut self.ids, topic.id, false);
+            self.by_name.update(trashed.name.clone(), |namesakes| {
+                let mut namesakes = namesakes?;
+                namesakes.remove(&(trashed.deleted, topic.id));
+                (!namesakes.is_empty()).then_some(namesakes)
+            });
             self.count -= 1;
             self.partition_count -= topic.partitions.len();
         }

@@ -7,8 +7,8 @@
 //! both with format 2, followed by the entries of [`later_kinds`]; in `tests/golden/metadata/3`,
 //! those of [`quorum_kinds`] follow, with metadata version 3. In `tests/golden/metadata/4` those of
 //! [`operations_kinds`] follow, and the snapshot includes all entries. `tests/golden/metadata/5`
-//! adds those of [`defaults_kinds`] in the same way, `6` those of [`witnesses_kinds`], and `7`
-//! those of [`upkeep_kinds`].
+//! adds those of [`defaults_kinds`] in the same way, `6` those of [`witnesses_kinds`], `7`
+//! those of [`upkeep_kinds`], and `8` those of [`sharing_kinds`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -24,7 +24,7 @@ use thalweg_storage::fs::OsFileSystem;
 
 use super::sample::{
     BROKER, defaults_kinds, directory, every_kind, later_kinds, open_at, operations_kinds, propose,
-    quorum_kinds, upkeep_kinds, witnesses_kinds,
+    quorum_kinds, sharing_kinds, upkeep_kinds, witnesses_kinds,
 };
 
 const ENTRIES_BEFORE_SNAPSHOT: usize = 7;
@@ -159,7 +159,8 @@ fn versions_from_4_on_open_and_are_written() {
     let version_5 = [version_4.clone(), defaults_kinds()].concat();
     let version_6 = [version_5.clone(), witnesses_kinds()].concat();
     let version_7 = [version_6.clone(), upkeep_kinds()].concat();
-    for (version, entries) in [(4, version_4), (5, version_5), (6, version_6), (7, version_7)] {
+    let version_8 = [version_7.clone(), sharing_kinds()].concat();
+    for (version, entries) in (4..).zip([version_4, version_5, version_6, version_7, version_8]) {
         let temp = tempfile::tempdir().unwrap();
         write(temp.path(), &entries, false);
         check_golden(temp.path(), &format!("{version}/log"), &entries);

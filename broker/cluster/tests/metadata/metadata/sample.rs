@@ -10,12 +10,12 @@ use thalweg_cluster::{
     DirectoryAssigned, DirectoryRegistered, DrainChanged, Endpoint, Factor, FactorChanged,
     FileMetadataLog, FileMetadataLogOptions, GroupConfigChanged, HeadsChanged, KnownCatalog,
     LeaderEpochsRaised, MetadataIndex, MetadataLog, MetadataLogError, MetadataVersionRaised, Move,
-    MoveReason, Partition, PartitionChanged, PartitionEpoch, PartitionsAdded, ProducerIdsGranted,
-    ProducerIdsReserved, Proposal, QuotaChanged, Record, RemovedBroker, Replica, ReplicaEnd,
-    RequestId, RequestsAnswered, SaltKeyChosen, SettingEdit, SettingsChanged, Sickness,
-    SicknessChanged, StoreClaim, StoreClaimChanged, StoreProblem, StoreProblemChanged, Term,
-    TopicConfigChanged, TopicCreated, TopicDeleted, TopicRenamed, TopicsGone, Trashed, VoterId,
-    Voters, VotersChanged, VotersChosen,
+    MoveReason, NamesLost, Partition, PartitionChanged, PartitionEpoch, PartitionsAdded,
+    ProducerIdsGranted, ProducerIdsReserved, Proposal, QuotaChanged, Record, RemovedBroker,
+    Replica, ReplicaEnd, RequestId, RequestsAnswered, SaltKeyChosen, SettingEdit, SettingsChanged,
+    Sickness, SicknessChanged, StoreClaim, StoreClaimChanged, StoreProblem, StoreProblemChanged,
+    Term, TopicConfigChanged, TopicCreated, TopicDeleted, TopicRenamed, TopicsGone, Trashed,
+    VoterId, Voters, VotersChanged, VotersChosen,
 };
 use thalweg_protocol::access::{
     Acl, Operation, Pattern, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
@@ -400,6 +400,15 @@ pub(crate) fn upkeep_kinds() -> Vec<Vec<Record>> {
         vec![created(0xb1, "deleted"), created(0xb2, "mistaken")],
         vec![trashed(0xb1, "deleted", Some(TimestampMs::new(26))), trashed(0xb2, "mistaken", None)],
         vec![restored.into()],
+    ]
+}
+
+/// Entries to follow [`upkeep_kinds`], with the records that version 8 adds or changes.
+pub(crate) fn sharing_kinds() -> Vec<Vec<Record>> {
+    let names = vec![(TopicName::new("lost").unwrap(), LeaderEpoch::new(27))];
+    vec![
+        vec![MetadataVersionRaised { version: 8 }.into()],
+        vec![NamesLost { names }.into(), TopicDeleted { topic: topic_id(0xb1) }.into()],
     ]
 }
 

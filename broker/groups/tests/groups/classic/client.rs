@@ -229,6 +229,7 @@ impl Client {
             epoch: MemberEpoch::NONE,
             partitions: Some(partitions),
             requires_stable: false,
+            follows_names: false,
         })
     }
 

@@ -249,6 +249,7 @@ impl Client {
             epoch,
             partitions: Some(unknown),
             requires_stable: false,
+            follows_names: false,
         };
         let ask = self.ask(Request::FetchOffsets(fetch));
         self.fetch = Some((ask.number, now));

@@ -64,6 +64,7 @@ fn topic_that_replaced_a_deleted_one() {
         epoch: MemberEpoch::NONE,
         partitions: None,
         requires_stable: false,
+        follows_names: false,
     };
     assert_eq!(tester.ask(Request::FetchOffsets(fetch)), Ok(Answer::Offsets(Vec::new())));
     assert_eq!(tester.committed(at(replacement, 1)), CommittedOffset::NONE);

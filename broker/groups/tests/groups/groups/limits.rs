@@ -26,6 +26,7 @@ fn fetch(partitions: Vec<TopicPartition>) -> Request {
         epoch: MemberEpoch::NONE,
         partitions: Some(partitions),
         requires_stable: false,
+        follows_names: false,
     })
 }
 

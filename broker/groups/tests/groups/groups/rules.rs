@@ -113,6 +113,7 @@ impl Tester {
             epoch: MemberEpoch::NONE,
             partitions: Some(vec![at]),
             requires_stable: false,
+            follows_names: false,
         };
         match self.ask(Request::FetchOffsets(fetch)) {
             Ok(Answer::Offsets(mut offsets)) => offsets.remove(0).1.unwrap(),

@@ -53,7 +53,14 @@ impl Tester {
         let group = GROUP.to_owned();
         let member = String::new();
         let epoch = MemberEpoch::NONE;
-        let fetch = FetchOffsets { group, member, epoch, partitions: None, requires_stable };
+        let fetch = FetchOffsets {
+            group,
+            member,
+            epoch,
+            partitions: None,
+            requires_stable,
+            follows_names: false,
+        };
         let Answer::Offsets(mut each) = self.ask(Request::FetchOffsets(fetch))? else { panic!() };
         each.pop().map_or(Ok(-1), |(_, it)| it.map(|it| it.offset.get()).map_err(|it| it.code()))
     }

@@ -107,7 +107,14 @@ fn old_offsets(
 ) -> Started<OldOffsets> {
     let member = String::new();
     let epoch = MemberEpoch::NONE;
-    let fetch = FetchOffsets { group, member, epoch, partitions, requires_stable: false };
+    let fetch = FetchOffsets {
+        group,
+        member,
+        epoch,
+        partitions,
+        requires_stable: false,
+        follows_names: false,
+    };
     ask(services, Request::FetchOffsets(fetch), context, |answer| {
         let Answer::Offsets(items) = answer else { return None };
         Some(items.into_iter().filter_map(|(at, old)| Some((at, old.ok()?.offset))).collect())

@@ -76,6 +76,7 @@ impl Call for FetchAllOffsets {
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         let wants_all: Vec<_> = self.0.iter().map(|fetch| fetch.partitions.is_none()).collect();
+        let follows_names = self.0.iter().all(|fetch| fetch.follows_names);
         let check = |fetch: &FetchOffsets| {
             guard.require(Operation::Describe, Resource::Group(&fetch.group))
         };
@@ -85,7 +86,7 @@ impl Call for FetchAllOffsets {
         Ok(permit.amended(move |groups| {
             for (group, wants_all) in groups.iter_mut().zip(wants_all) {
                 if let Ok(offsets) = group {
-                    withhold_offsets(&view, offsets, wants_all);
+                    withhold_offsets(&view, offsets, wants_all, follows_names);
                 }
             }
         }))
@@ -114,13 +115,21 @@ impl Call for FetchAllOffsets {
 }
 
 /// Refuses the offsets of topics that the caller may not describe, or omits them if the request
-/// names no topics.
-fn withhold_offsets(view: &View, offsets: &mut EachPartition<CommittedOffset>, wants_all: bool) {
+/// names no topics. Only a client that follows names gets offsets in the trash.
+fn withhold_offsets(
+    view: &View,
+    offsets: &mut EachPartition<CommittedOffset>,
+    wants_all: bool,
+    follows_names: bool,
+) {
     if wants_all {
         offsets.retain(|(at, _)| view.shows_id(at.topic));
         return;
     }
     for (at, offset) in offsets {
+        if follows_names && view.shows_trashed(at.topic) {
+            continue;
+        }
         if let Err(failure) = view.require_by_id(Operation::Describe, at.topic) {
             *offset = Err(failure);
         }

@@ -10,7 +10,8 @@ use crate::auth::{Resource, Rights};
 use crate::cluster::{Broker, Image, Refusal, Topic};
 
 /// One image for one request. Shows all brokers, but a topic only together with a right on it, and
-/// no topic in the trash. The frontends have no other access to the metadata.
+/// a topic in the trash only where a method says so. The frontends have no other access to the
+/// metadata.
 #[derive(Clone, Debug)]
 pub struct View {
     image: Arc<Image>,
@@ -45,6 +46,12 @@ impl View {
 
     pub(in crate::api) fn user_name(&self) -> &str {
         self.rights.identity().principal.name()
+    }
+
+    /// The caller's client id and address, for messages.
+    pub(in crate::api) fn client(&self) -> String {
+        let identity = self.rights.identity();
+        format!("{:?} at {}", identity.client_id, identity.address)
     }
 
     pub fn cluster(&self) -> ClusterId {
@@ -117,6 +124,28 @@ impl View {
     pub fn name_for(&self, operation: Operation, id: TopicId) -> Option<&str> {
         let name = self.image.live_topic(id)?.name.as_str();
         self.allows(operation, Resource::Topic(name)).then_some(name)
+    }
+
+    /// The topics in the trash that have had this name, in the order of their deletion. Empty if
+    /// the caller may not describe the name.
+    pub fn trashed_named(&self, name: &str) -> Vec<&Arc<Topic>> {
+        let trashed: Vec<_> = self.image.trashed_named(name).collect();
+        if trashed.is_empty() || self.shows(name) { trashed } else { Vec::new() }
+    }
+
+    /// Whether the topic with this id is in the trash, and the caller may describe its former name.
+    pub(in crate::api) fn shows_trashed(&self, id: TopicId) -> bool {
+        let trashed = self.image.topic(id).and_then(|topic| topic.trashed.as_ref());
+        trashed.is_some_and(|trashed| self.shows(trashed.name.as_str()))
+    }
+
+    /// Whether a topic in the trash has had this name.
+    pub(in crate::api) fn is_name_of_trashed(&self, name: &str) -> bool {
+        self.image.trashed_named(name).next().is_some()
+    }
+
+    pub(in crate::api) fn has_trash(&self) -> bool {
+        self.image.has_trash()
     }
 
     /// Whether the caller may describe a topic with this name.

@@ -7,6 +7,7 @@ use thalweg_protocol::kafka::fetch::{FetchPartition, FetchTopic};
 use thalweg_protocol::kafka::{self, ApiKey, decode_response};
 
 use super::*;
+use crate::api::NamesakeReader;
 use crate::base::SystemClock;
 use crate::frontend::Work;
 use crate::frontend::kafka::share_sessions::{SessionHolder, ShareSessions};
@@ -25,6 +26,7 @@ fn respond(version: i16, result: Result<Response, Failure>) -> FetchResponse {
         listener: &Arc::from("listener-0"),
         fetch_session: &Arc::default(),
         damage_log: &Arc::default(),
+        namesake_reader: &NamesakeReader::default(),
         share_sessions: &SessionHolder::new(ShareSessions::new(Arc::new(SystemClock::new()))),
         message: PhantomData,
     };

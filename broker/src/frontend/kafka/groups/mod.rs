@@ -15,6 +15,9 @@
 //! - Negative committed offsets: Stored and returned, as in Kafka. For lag, metrics and Thalweg's
 //!   own clients they mean "no offset". Those below -1 need metadata version 4. Earlier releases
 //!   would give them to Thalweg's own clients as positions.
+//! - Offsets of a deleted topic: `OffsetFetch` returns them for its name while the topic is in the
+//!   trash, and offset 0 for the same partitions of a topic that replaces it. Kafka returns no
+//!   offset, so that consumers skip records.
 //! - Names of groups: Up to 32,767 bytes. Empty names, which only offsets can have, and those above
 //!   255 bytes need metadata version 4. The length times the partitions is at most 32 MiB in an
 //!   `OffsetCommit` or `OffsetDelete`, and 256 MiB in a group. Groups with names above 2,048 bytes
@@ -26,6 +29,7 @@
 
 mod administration;
 mod consumer;
+mod kept_offsets;
 mod membership;
 mod offsets;
 

@@ -15,6 +15,7 @@ use thalweg_protocol::kafka::offset_fetch::{
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, MemberEpoch, PartitionIndex, TopicId, TopicPartition};
 
+use super::kept_offsets::KeptOffsets;
 use crate::api::{Failure, Operation, View, groups};
 use crate::coordinator::{Commit, CommitItem, CommittedOffset, DeleteOffsets, FetchOffsets};
 use crate::frontend::kafka::asked::{AskedTopic, Refused, RequestedPartitions, code_of};
@@ -91,6 +92,7 @@ struct AskedGroup {
     group: String,
     /// `None` if it wants all offsets.
     asked: Option<RequestedPartitions>,
+    kept: KeptOffsets,
 }
 
 impl Translate for OffsetFetchRequest {
@@ -126,23 +128,30 @@ fn ask(
     requires_stable: bool,
 ) -> (AskedGroup, FetchOffsets) {
     let mut partitions = Vec::new();
+    let mut kept = KeptOffsets::default();
     let asked = group.topics.map(|topics| {
         let mut asked = RequestedPartitions::new(context, Operation::Describe);
         for OffsetFetchTopic { name, topic_id, partition_indexes } in topics {
-            let id = asked.topic(&context.view, name, topic_id);
-            let at = |index: PartitionIndex| asked.partition(id, index);
-            partitions.extend(partition_indexes.into_iter().map(at));
+            let id = asked.topic(&context.view, name.clone(), topic_id);
+            for index in partition_indexes {
+                if id == TopicId::NONE {
+                    kept.add(&context.view, &name, index, partitions.len());
+                }
+                partitions.push(asked.partition(id, index));
+            }
         }
         asked
     });
+    partitions.extend(kept.partitions());
     let fetch = FetchOffsets {
         group: group.group_id.clone(),
         member: group.member_id.unwrap_or_default(),
         epoch: group.member_epoch,
         partitions: asked.is_some().then_some(partitions),
         requires_stable,
+        follows_names: true,
     };
-    (AskedGroup { group: group.group_id, asked }, fetch)
+    (AskedGroup { group: group.group_id, asked, kept }, fetch)
 }
 
 impl AskedGroup {
@@ -158,7 +167,8 @@ impl AskedGroup {
         let topics = match self.asked {
             None => all_topics(view, result.unwrap_or_default()),
             Some(asked) => {
-                let results = result.map(|results| refuse_unknown_ids(view, version, results));
+                let results = result.map(|results| self.kept.apply(results));
+                let results = results.map(|results| refuse_unknown_ids(view, version, results));
                 let entries =
                     asked.respond(results, fetched, |AskedTopic { name, id, .. }, partitions| {
                         FetchedTopicOffsets { name, topic_id: id, partitions }
@@ -179,7 +189,9 @@ fn refuse_unknown_ids(
 ) -> Results<CommittedOffset> {
     if version >= FIRST_WITH_IDS {
         for (at, result) in &mut results {
-            if result.is_ok() && view.topic(at.topic).is_none() {
+            let is_answered =
+                result.as_ref().err().is_none_or(|it| it.code == ErrorCode::UnstableOffsets);
+            if is_answered && view.topic(at.topic).is_none() {
                 *result = Err(Failure::new(ErrorCode::UnknownTopic, "no topic has this id"));
             }
         }

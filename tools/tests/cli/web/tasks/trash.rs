@@ -29,6 +29,9 @@ fn deleted_topic_is_restored_in_place_of_a_newer_topic() {
     assert!(!missing.contains("creates one"), "{missing}");
 
     line(&broker, "topic create events").good();
+    until_blocking("the first page names both topics", || {
+        http.get("/").good().text().contains("deleted and created again")
+    });
     let restore = |fields: &[(&str, &str)]| http.form(&format!("{path}/restore"), fields);
     let taken = restore(&[("name", "")]).failed(409, &["restore-displace"]).text();
     assert_eq!(text(&taken, "form-error").trim(), "another topic has the name events now");

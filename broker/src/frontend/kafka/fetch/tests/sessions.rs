@@ -13,7 +13,7 @@ use thalweg_protocol::kafka::fetch::{
 use thalweg_protocol::kafka::{ErrorCode, decode_response};
 use thalweg_protocol::{BrokerId, Offset, PartitionIndex};
 
-use crate::api::{StandingFetch, View};
+use crate::api::{NamesakeReader, StandingFetch, View};
 use crate::base::SystemClock;
 use crate::frontend::Work;
 use crate::frontend::kafka::fetch::{FIRST_WITH_IDS, translate_begun};
@@ -64,6 +64,7 @@ impl Connection {
             listener: &Arc::from("listener-0"),
             fetch_session: &self.session,
             damage_log: &Arc::default(),
+            namesake_reader: &NamesakeReader::default(),
             share_sessions: &SessionHolder::new(ShareSessions::new(Arc::new(SystemClock::new()))),
             message: PhantomData,
         };

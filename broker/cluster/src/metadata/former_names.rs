@@ -1,0 +1,48 @@
+//! The names that topics have lost, with the leader epochs that clients may remember for them.
+//!
+//! Kafka's clients remember leader epochs by the name of a topic, also if its id changes.
+//! librdkafka ignores a leader with a lower epoch, and consumers check their positions only in a
+//! higher epoch. So the epochs of a name rise whenever that name passes to another topic.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use thalweg_protocol::{LeaderEpoch, TopicName};
+
+use crate::access::SharedMap;
+
+/// The number of names that are remembered.
+pub(crate) const FORMER_NAMES_MAX: usize = 10_000;
+
+/// The names of topics that were deleted for good or renamed. A topic in the trash keeps its
+/// public name, so it is not listed. Empty below metadata version 8.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct FormerNames {
+    highest_epochs: SharedMap<TopicName, LeaderEpoch>,
+    /// The same names, in the order in which they were last lost.
+    order: Arc<VecDeque<TopicName>>,
+}
+
+impl FormerNames {
+    pub(super) fn remember(&mut self, name: &TopicName, epoch: LeaderEpoch) {
+        let order = Arc::make_mut(&mut self.order);
+        if self.highest_epochs.get(name).is_some() {
+            order.retain(|other| other != name);
+        }
+        order.push_back(name.clone());
+        self.highest_epochs.update(name.clone(), |known| known.max(Some(epoch)));
+        for oldest in order.drain(..order.len().saturating_sub(FORMER_NAMES_MAX)) {
+            self.highest_epochs.remove(&oldest);
+        }
+    }
+
+    pub(super) fn highest_epoch(&self, name: &TopicName) -> Option<LeaderEpoch> {
+        self.highest_epochs.get(name).copied()
+    }
+
+    /// Each name with its highest epoch, the oldest first.
+    pub(super) fn entries(&self) -> Vec<(TopicName, LeaderEpoch)> {
+        let entry = |name: &TopicName| Some((name.clone(), self.highest_epoch(name)?));
+        self.order.iter().filter_map(entry).collect()
+    }
+}

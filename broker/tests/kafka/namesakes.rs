@@ -1,0 +1,132 @@
+//! Kafka's clients know a topic by its name. They skip no record if that topic is deleted, restored
+//! or created again.
+
+use thalweg_client::{Admin, DeleteTopic, RestoreTopic};
+use thalweg_harness::until_async;
+use thalweg_protocol::kafka::ErrorCode;
+use thalweg_protocol::kafka::offset_for_leader_epoch::{
+    EpochPartition, EpochTopic, OffsetForLeaderEpochRequest,
+};
+use thalweg_protocol::{LeaderEpoch, TopicId};
+use thalweg_test::internal::one_broker::{create, within};
+
+use crate::kafka::client::{CLIENT_ID, KafkaClient};
+use crate::kafka::data::batch;
+use crate::kafka::groups::{commit, committed, offset_fetch, start};
+use crate::support::trash::put_into_trash;
+
+/// The committed offset and its leader epoch.
+async fn position(client: &mut KafkaClient, group: &str) -> (i64, LeaderEpoch) {
+    let mut response = client.call(9, &offset_fetch(group)).await;
+    let partition = response.groups.remove(0).topics.remove(0).partitions.remove(0);
+    assert_eq!(partition.error_code, ErrorCode::NONE);
+    (partition.committed_offset.get(), partition.committed_leader_epoch)
+}
+
+/// The offset to which a consumer goes back if its last record has this leader epoch.
+async fn end_of(client: &mut KafkaClient, leader_epoch: LeaderEpoch) -> i64 {
+    let partition = EpochPartition { leader_epoch, ..Default::default() };
+    let topic = EpochTopic { topic: "t".to_owned(), partitions: vec![partition] };
+    let request = OffsetForLeaderEpochRequest { topics: vec![topic], ..Default::default() };
+    let end = client.call(4, &request).await.topics.remove(0).partitions.remove(0);
+    assert_eq!(end.error_code, ErrorCode::NONE);
+    end.end_offset.get()
+}
+
+async fn displace(admin: &Admin, id: TopicId) -> Result<(), String> {
+    let restored = within(admin.restore_topic(RestoreTopic::new(id).displace("newer"))).await;
+    restored.map_err(|error| error.to_string())
+}
+
+#[tokio::test]
+async fn consumer_that_starts_during_a_deletion_gets_its_offset() {
+    let fixture = start().await;
+    let mut client = KafkaClient::connect(&fixture).await;
+    client.call(8, &commit("g", 7)).await;
+    let id = put_into_trash(&fixture.client(), "t").await;
+    for version in 1..=9 {
+        assert_eq!(committed(&mut client, version, "g").await.0, 7);
+        assert_eq!(committed(&mut client, version, "other").await.0, -1);
+    }
+    let mut by_id = offset_fetch("g");
+    by_id.groups[0].topics.as_mut().unwrap()[0].topic_id = id;
+    let topic = client.call(10, &by_id).await.groups.remove(0).topics.remove(0);
+    assert_eq!(topic.partitions[0].error_code, ErrorCode::UNKNOWN_TOPIC_ID);
+    within(fixture.client().admin().purge_topic(id)).await.unwrap();
+    assert_eq!(committed(&mut client, 9, "g").await.0, -1);
+}
+
+#[tokio::test]
+async fn kept_offset_does_not_count_in_a_namesake() {
+    let fixture = start().await;
+    let mut client = KafkaClient::connect(&fixture).await;
+    let mut without_epoch = commit("g", 1);
+    without_epoch.topics[0].partitions[0].committed_leader_epoch = LeaderEpoch::UNCHECKED;
+    client.call(8, &without_epoch).await;
+    put_into_trash(&fixture.client(), "t").await;
+    let (offset, epoch) = position(&mut client, "g").await;
+    assert_eq!(offset, 1);
+    create(&fixture.client(), "t", 2, &[]).await;
+    client.produce(7, "t", batch(&["a", "b", "c"])).await;
+    assert_eq!(end_of(&mut client, epoch).await, 0);
+
+    // With both topics in the trash, the position is that in the older topic.
+    client.call(8, &commit("g", 3)).await;
+    put_into_trash(&fixture.client(), "t").await;
+    assert_eq!(position(&mut client, "g").await, (offset, epoch));
+}
+
+#[tokio::test]
+async fn group_begins_a_namesake_at_its_first_record() {
+    for purge in [false, true] {
+        let fixture = start().await;
+        let mut client = KafkaClient::connect(&fixture).await;
+        client.call(8, &commit("g", 7)).await;
+        let admin = fixture.client().admin();
+        within(admin.delete_topic_with(DeleteTopic::new("t").purge(purge))).await.unwrap();
+        create(&fixture.client(), "t", 2, &[]).await;
+        client.produce(7, "t", batch(&["a", "b", "c"])).await;
+        assert_eq!(committed(&mut client, 9, "g").await.0, 0);
+        assert_eq!(committed(&mut client, 9, "other").await.0, -1);
+        // A running consumer has its position from the first epoch of the deleted topic.
+        assert_eq!(end_of(&mut client, LeaderEpoch::FIRST).await, 0);
+    }
+}
+
+#[tokio::test]
+async fn automatic_namesake_has_the_partitions_but_no_settings() {
+    let fixture = start().await;
+    let admin = fixture.client().admin();
+    create(&fixture.client(), "orders", 6, &[("retention.ms", "-1")]).await;
+    put_into_trash(&fixture.client(), "orders").await;
+    let mut client = KafkaClient::connect(&fixture).await;
+    let partitions = client.topic(12, "orders").await.partitions;
+    let epochs: Vec<_> = partitions.iter().map(|partition| partition.leader_epoch.get()).collect();
+    assert_eq!(epochs, [1; 6]);
+    let configs = within(admin.describe_topic("orders")).await.unwrap().configs;
+    assert_ne!(configs.iter().find(|config| config.key == "retention.ms").unwrap().value, "-1");
+    assert_eq!(client.topic(12, "unrelated").await.partitions.len(), 1);
+}
+
+#[tokio::test]
+async fn restore_waits_for_a_consumer_without_a_group() {
+    for is_purged in [false, true] {
+        let fixture = start().await;
+        let admin = fixture.client().admin();
+        let mut bystander = KafkaClient::connect(&fixture).await;
+        bystander.fetch(11, "t", 0).await;
+        let id = put_into_trash(&fixture.client(), "t").await;
+        create(&fixture.client(), "t", 2, &[]).await;
+        bystander.produce(7, "t", batch(&["a"])).await;
+        let mut consumer = KafkaClient::connect(&fixture).await;
+        consumer.fetch(11, "t", 0).await;
+        if is_purged {
+            within(admin.delete_topic_with(DeleteTopic::new("t").purge(true))).await.unwrap();
+        }
+        let refusal = displace(&admin, id).await.unwrap_err();
+        assert!(refusal.contains(CLIENT_ID), "{refusal}");
+        drop(consumer);
+        until_async("the topic is restored", async || displace(&admin, id).await).await;
+        assert!(bystander.topic(12, "t").await.partitions[0].leader_epoch > LeaderEpoch::new(1));
+    }
+}
