@@ -256,8 +256,13 @@ fn no_route(method: &str, path: &str, segments: &[&str]) -> Error {
     let method = quoted(method);
     let path = quoted(path);
     if methods.is_empty() {
-        let message = format!("the registry has no path {path}; write a slash in a subject as %2F");
-        return Code::UnknownPath.because(message);
+        let advice = if segments.first() == Some(&"apis") {
+            "that path belongs to Apicurio's API, and this registry has Confluent's: use Confluent's \
+             serializers, and in Connect its converters, such as io.confluent.connect.avro.AvroConverter"
+        } else {
+            "write a slash in a subject as %2F"
+        };
+        return Code::UnknownPath.because(format!("the registry has no path {path}; {advice}"));
     }
     Code::WrongMethod
         .because(format!("the path {path} takes {}, not {method}", methods.join(" or ")))

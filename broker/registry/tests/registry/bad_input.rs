@@ -12,6 +12,7 @@ fn bad_paths_are_refused() {
     for (line, code, text) in [
         ("GET /exporters", 404, "/exporters"),
         ("GET /subjects/a/b/versions", 404, "%2F"),
+        ("POST /apis/registry/v2/groups/default/artifacts", 404, "use Confluent's serializers"),
         ("POST /associations", 405, "takes GET"),
         ("PATCH /subjects/s/versions", 405, "GET or POST"),
         ("GET /subjects/s/versions/0", 42202, "\"0\""),
