@@ -13,6 +13,7 @@ mod columns;
 mod compatibility;
 mod edit;
 mod encoder;
+mod example;
 mod layout;
 mod logical;
 mod printer;

@@ -103,6 +103,16 @@ impl Encoder {
         Ok(framing::join(id, &payload))
     }
 
+    /// A value for a person to edit, as indented JSON; `None` if it would be too large. Its times
+    /// need [a reader](Self::reading_times).
+    pub fn example(&self) -> Option<String> {
+        match &self.format {
+            Format::Avro(encoder) => encoder.example(self.message.as_deref()),
+            Format::Protobuf(encoder) => encoder.example(),
+            Format::Json { schema, .. } => schema.example(),
+        }
+    }
+
     /// The JSON that this schema prints for a key or value.
     pub fn text(&self, framed: &[u8], form: Form) -> Result<String, String> {
         let payload = payload_of(framed);

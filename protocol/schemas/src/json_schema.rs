@@ -10,6 +10,7 @@
 mod columns;
 mod compatibility;
 mod draft;
+mod example;
 mod graph;
 mod keywords;
 mod lookaround;
@@ -50,6 +51,10 @@ impl JsonSchema {
 
     pub(crate) fn cell_types(&self) -> CellTypes {
         columns::cell_types(&self.graph)
+    }
+
+    pub(crate) fn example(&self) -> Option<String> {
+        example::of_schema(&self.graph)
     }
 
     pub(crate) fn validate(&self, value: &Json, budget: &mut Budget) -> Result<(), String> {

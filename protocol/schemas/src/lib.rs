@@ -22,6 +22,7 @@ mod cycle;
 mod definition;
 mod encoder;
 mod error;
+mod example;
 mod finding;
 mod framing;
 mod json;

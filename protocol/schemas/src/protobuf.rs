@@ -9,6 +9,7 @@ mod builtin;
 mod catalog;
 mod columns;
 mod encoder;
+mod example;
 mod files;
 mod linked;
 mod prefix;

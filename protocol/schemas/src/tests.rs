@@ -2,6 +2,7 @@
 
 mod avro;
 mod cells;
+mod examples;
 mod forms;
 mod framing;
 mod hostile;

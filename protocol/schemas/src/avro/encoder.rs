@@ -3,7 +3,7 @@
 use super::edit::Unmoved;
 use super::layout::Type;
 use super::writer::{Writer, find_type};
-use super::{AvroSchema, columns};
+use super::{AvroSchema, columns, example};
 use crate::budget::Budget;
 use crate::cells::{CellTypes, TimeReader};
 use crate::framing::payload_of;
@@ -82,6 +82,11 @@ impl AvroEncoder {
         let mut output = Output::for_payload(payload, origin.form());
         self.0.decode(payload, &mut output).ok()?;
         Json::parse_value(&output.finish().0).ok()
+    }
+
+    pub(crate) fn example(&self, type_name: Option<&str>) -> Option<String> {
+        let Self(AvroSchema(layout)) = self;
+        example::of_schema(layout, type_name)
     }
 
     pub(crate) fn cell_types(&self, type_name: Option<&str>) -> CellTypes {

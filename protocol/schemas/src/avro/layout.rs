@@ -114,6 +114,8 @@ pub(super) struct Layout {
     names: HashMap<String, TypeId>,
     /// The integers that stand for dates and times.
     pub(super) times: HashMap<TypeId, TimeType>,
+    /// The strings that stand for UUIDs.
+    pub(super) uuids: HashSet<TypeId>,
 }
 
 impl Layout {
@@ -124,11 +126,10 @@ impl Layout {
             parser.document(&import.text).map_err(|error| cause(format!("{name}: {error}")))?;
         }
         let root = parser.document(&source.text).map_err(cause)?;
-        match parser.unresolved.first() {
+        let Parser { types, names, times, uuids, unresolved, .. } = parser;
+        match unresolved.first() {
             Some(unknown) => Err(cause(format!("the type {} is not defined", unknown.full_name))),
-            None => {
-                Ok(Self { root, types: parser.types, names: parser.names, times: parser.times })
-            }
+            None => Ok(Self { root, types, names, times, uuids }),
         }
     }
 
@@ -222,6 +223,7 @@ struct Parser {
     names: HashMap<String, TypeId>,
     unresolved: Vec<NameUse>,
     times: HashMap<TypeId, TimeType>,
+    uuids: HashSet<TypeId>,
 }
 
 /// A use of a name, whose type is a placeholder until the name is defined.
@@ -277,8 +279,10 @@ impl Parser {
             }
         };
         let time = TimeType::of(schema).filter(|_| matches!(parsed, Type::Int | Type::Long));
+        let is_uuid = matches!(parsed, Type::String) && Logical::of(schema) == Logical::Uuid;
         let id = self.add(parsed);
         self.times.extend(time.map(|time| (id, time)));
+        self.uuids.extend(is_uuid.then_some(id));
         Ok(id)
     }
 

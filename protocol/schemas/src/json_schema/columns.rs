@@ -19,21 +19,25 @@ const DEPTH_MAX: usize = 32;
 type Conjunction<'a> = Vec<&'a Node>;
 
 pub(super) fn cell_types(graph: &Graph) -> CellTypes {
-    let mut analysis = Analysis { graph, budget: Budget::default() };
+    let mut analysis = Analysis::new(graph);
     let mut alternatives = analysis.alternatives(&[graph.root], 0);
     alternatives.retain(|nodes| types(nodes).meets(Types::OBJECT));
     let rows = alternatives.iter().map(|nodes| analysis.columns(nodes)).collect();
     CellTypes { rows, whole: Some(analysis.column(&[graph.root], true)) }
 }
 
-struct Analysis<'a> {
+pub(super) struct Analysis<'a> {
     graph: &'a Graph,
     budget: Budget,
 }
 
 impl<'a> Analysis<'a> {
+    pub(super) fn new(graph: &'a Graph) -> Self {
+        Self { graph, budget: Budget::default() }
+    }
+
     /// The ways in which a value can satisfy all of these subschemas.
-    fn alternatives(&mut self, ids: &[NodeId], depth: usize) -> Vec<Conjunction<'a>> {
+    pub(super) fn alternatives(&mut self, ids: &[NodeId], depth: usize) -> Vec<Conjunction<'a>> {
         let graph = self.graph;
         let mut all = vec![Vec::new()];
         for node in ids.iter().map(|id| &graph[*id]) {
@@ -81,8 +85,7 @@ impl<'a> Analysis<'a> {
             if !self.budget.spend(nodes.len()) {
                 break;
             }
-            let of_node = |node: &&Node| self.graph.property(node, name, &mut self.budget).ok();
-            let schemas: Vec<_> = nodes.iter().filter_map(of_node).flatten().collect();
+            let schemas = self.property(nodes, name);
             let is_required = nodes.iter().any(|node| node.limits.required.contains(name));
             named.push((name.clone(), self.column(&schemas, is_required)));
         }
@@ -90,6 +93,12 @@ impl<'a> Analysis<'a> {
         let others: Vec<_> =
             without_patterns.filter_map(|node| node.additional_properties).collect();
         Columns::new(named, Some(self.column(&others, false)))
+    }
+
+    /// The subschemas that these nodes have for a property.
+    pub(super) fn property(&mut self, nodes: &[&Node], name: &str) -> Vec<NodeId> {
+        let of_node = |node: &&Node| self.graph.property(node, name, &mut self.budget).ok();
+        nodes.iter().filter_map(of_node).flatten().collect()
     }
 
     fn column(&mut self, schemas: &[NodeId], is_required: bool) -> Column {
@@ -121,7 +130,7 @@ impl<'a> Analysis<'a> {
         Column { kinds, empty }
     }
 
-    fn admits(&mut self, schemas: &[NodeId], value: &Json) -> bool {
+    pub(super) fn admits(&mut self, schemas: &[NodeId], value: &Json) -> bool {
         schemas.iter().all(|id| {
             let verdict = Validator::judge(self.graph, *id, value, &mut self.budget);
             !matches!(verdict, Verdict::Invalid(_))
@@ -129,7 +138,7 @@ impl<'a> Analysis<'a> {
     }
 }
 
-fn types(nodes: &[&Node]) -> Types {
+pub(super) fn types(nodes: &[&Node]) -> Types {
     let mut types = Types::ALL;
     for node in nodes {
         types = types.and(node.limits.types);

@@ -2,8 +2,9 @@
 
 use super::prefix::{self, ChosenType};
 use super::writer::Writer;
-use super::{ProtobufSchema, columns};
+use super::{ProtobufSchema, columns, example};
 use crate::cells::{CellTypes, TimeReader};
+use crate::example::Nesting;
 use crate::value::Json;
 
 pub(crate) struct ProtobufEncoder {
@@ -34,6 +35,10 @@ impl ProtobufEncoder {
         let ChosenType { message, prefix: mut payload } = self.choose(type_name)?;
         Writer { catalog, time_reader }.message(&catalog[message], value, &mut payload)?;
         Ok(payload)
+    }
+
+    pub(crate) fn example(&self) -> Option<String> {
+        example::of_message(&self.schema.0, self.default_type.message, &mut Nesting::new())
     }
 
     pub(crate) fn cell_types(&self) -> CellTypes {
