@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use clap::error::{ContextKind, ContextValue};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::CompleteEnv;
 use thalweg_bench::BenchCommand;
@@ -69,8 +68,8 @@ pub(crate) struct Cli {
     command: Command,
 }
 
-// `--help` lists the commands in this order, under the headings of `help.rs`. A summary must fit
-// into its line there; details belong into a second paragraph.
+// `--help` lists the commands in this order, under the headings of `help/overview.rs`. A summary
+// must fit into its line there; details belong into a second paragraph.
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run a broker
@@ -177,9 +176,9 @@ enum Command {
 }
 
 impl Cli {
-    /// The commands, with their help and their synonyms.
+    /// The commands, with their synonyms.
     pub(crate) fn definition() -> clap::Command {
-        with_synonyms(help::with_headings(Self::command()))
+        with_synonyms(Self::command())
     }
 
     /// Parses the arguments of this process. Prints the help or a usage error and exits, if they
@@ -188,8 +187,8 @@ impl Cli {
         let mut command = Self::definition();
         let words = habits::translate(&command, std::env::args_os())?;
         let mut matches = command
-            .try_get_matches_from_mut(words)
-            .unwrap_or_else(|error| without_escape_tip(error).exit());
+            .try_get_matches_from_mut(&words)
+            .unwrap_or_else(|error| help::explain(Self::definition(), &words, error).exit());
         Ok(Self::from_arg_matches_mut(&mut matches)
             .unwrap_or_else(|error| error.format(&mut command).exit()))
     }
@@ -227,21 +226,11 @@ impl Cli {
             Command::Demo(args) => args.run(console),
             Command::Context(command) => command.run(console),
             Command::Completions { shell } => complete::print_script(shell, console),
-            Command::Man { folder } => write_man_pages(Self::command(), &folder),
+            Command::Man { folder } => {
+                write_man_pages(help::with_examples(Self::command()), &folder)
+            }
         }
     }
-}
-
-/// Removes clap's tip to pass an unknown option as a value, with which it would become the name of
-/// a topic or a group.
-fn without_escape_tip(mut error: clap::Error) -> clap::Error {
-    if let Some(ContextValue::StyledStrs(mut tips)) = error.remove(ContextKind::Suggested) {
-        tips.retain(|tip| !tip.to_string().contains("as a value"));
-        if !tips.is_empty() {
-            error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tips));
-        }
-    }
-    error
 }
 
 /// Prints the candidates and exits, if a shell has started this process to complete a line.

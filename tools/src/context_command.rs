@@ -16,12 +16,7 @@ use crate::table::Table;
 #[command(
     after_help = "--broker, --context and the variables THALWEG_BROKER and THALWEG_CONTEXT win over the \
     context in use, in this order. A context's credentials are never sent to an address from --broker or \
-    THALWEG_BROKER.\n\n\
-    Examples:\n  \
-    thalweg context add staging --broker 10.0.0.1:9092,10.0.0.2:9092\n  \
-    thalweg context add production --broker broker-1:9092 --ca-file ca.pem --user ada\n  \
-    thalweg context use staging\n  \
-    thalweg topic list --context production"
+    THALWEG_BROKER."
 )]
 pub(crate) enum ContextCommand {
     /// Store a connection under a name, or replace an existing one

@@ -16,9 +16,7 @@ use crate::table::Table;
 #[derive(Debug, Args)]
 #[command(
     after_help = "A copy has the key, value, headers and timestamp of its record. It keeps its partition if both topics \
-    have as many partitions. For the dead letters of a queue, try `thalweg queue redrive` first, which publishes nothing.\n\n\
-    Example:\n  \
-    thalweg republish orders.dead 0/17 2/4711 --to orders"
+    have as many partitions. For the dead letters of a queue, try `thalweg queue redrive` first, which publishes nothing."
 )]
 pub(crate) struct RepublishArgs {
     /// The topic of the records

@@ -19,4 +19,4 @@ pub mod stderr;
 mod system;
 pub mod table;
 pub mod wait;
-mod wrap;
+pub mod wrap;

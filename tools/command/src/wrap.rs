@@ -15,7 +15,7 @@ pub(crate) fn terminal_width(stream: &(impl AsFd + IsTerminal)) -> Option<usize>
 }
 
 /// The width of a text on a terminal, without colour codes.
-pub(crate) fn width(text: &str) -> usize {
+pub fn width(text: &str) -> usize {
     let mut in_code = false;
     let is_shown = |char: char| {
         let was_in_code = in_code;
@@ -54,7 +54,7 @@ pub(crate) fn cell(text: &str, width_max: usize) -> Vec<String> {
 /// `killed   process 7`, the following lines start below the text. Commands in backquotes are never
 /// broken, so that they can be copied; neither are the fields of a line with several, which are
 /// separated by three spaces.
-pub(crate) fn prose(text: &str, width_max: usize) -> String {
+pub fn prose(text: &str, width_max: usize) -> String {
     let lines = text.split('\n').map(|line| {
         let content = line.trim_start_matches(' ');
         let indent = line.get(..line.len() - content.len()).unwrap_or_default();

@@ -19,11 +19,7 @@ use crate::table::Table;
 #[derive(Debug, Subcommand)]
 #[command(
     after_help = "A denial wins, and so does the lack of an ACL. `thalweg user grant` adds the ACLs of common \
-    roles.\n\n\
-    Examples:\n  \
-    thalweg acl add billing create,delete --topic 'billing.*'\n  \
-    thalweg acl add '*' write --topic audit --deny\n  \
-    thalweg acl list --topic orders"
+    roles."
 )]
 pub(crate) enum AclCommand {
     /// List ACLs: all, those of a user, or those that apply to a resource

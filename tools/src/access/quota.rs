@@ -13,11 +13,7 @@ use crate::table::Table;
 
 /// The subcommands of `thalweg quota`.
 #[derive(Debug, Subcommand)]
-#[command(after_help = "Each broker applies a quota separately. The most specific one wins.\n\n\
-    Examples:\n  \
-    thalweg quota set billing --produce 10MiB --consume 20MiB\n  \
-    thalweg quota set '*' --connections 100\n  \
-    thalweg quota remove billing --only consume")]
+#[command(after_help = "Each broker applies a quota separately. The most specific one wins.")]
 pub(crate) enum QuotaCommand {
     /// List all quotas
     List(Connect),

@@ -19,11 +19,6 @@ use crate::table::Table;
 
 /// The subcommands of `thalweg user`.
 #[derive(Debug, Subcommand)]
-#[command(after_help = "Examples:\n  \
-    thalweg user add billing --write orders --read 'payments.*'\n  \
-    thalweg user grant billing --read refunds\n  \
-    thalweg user grant Group:analysts --read orders\n  \
-    thalweg user can billing read refunds")]
 pub(crate) enum UserCommand {
     /// Add a user with a password and roles; prints ready settings for its clients
     Add(AddArgs),

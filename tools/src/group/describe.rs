@@ -27,10 +27,7 @@ use crate::table::Table;
 #[command(
     after_help = "LAG is how many records are still to be read, BEHIND how old the next of them is by its \
     timestamp. A queue shows its unfinished records by their states, and its settings. UNWRITTEN counts the \
-    records whose dead letters are not written yet, and OLDEST DUE is the longest wait of a job for a worker.\n\n\
-    Examples:\n  \
-    thalweg group describe alerts\n  \
-    thalweg group describe alerts --export before.csv"
+    records whose dead letters are not written yet, and OLDEST DUE is the longest wait of a job for a worker."
 )]
 pub(crate) struct DescribeArgs {
     /// The groups

@@ -16,10 +16,7 @@ use crate::table::Table;
 /// Options of `thalweg group prune`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Groups with members, queues, and the groups that a migration has copied always stay.\n\n\
-    Examples:\n  \
-    thalweg group prune --dry-run\n  \
-    thalweg group prune --prefix console-consumer- --unused-for 1h --yes"
+    after_help = "Groups with members, queues, and the groups that a migration has copied always stay."
 )]
 pub(crate) struct PruneArgs {
     /// Only groups whose names begin with this text

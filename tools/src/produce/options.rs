@@ -35,13 +35,6 @@ use crate::signals::EndSignals;
 
 /// Options of `thalweg produce`.
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  \
-    thalweg produce events --file events.jsonl --key-field properties.net\n  \
-    thalweg produce customers --file customers.csv --format csv --key-field id\n  \
-    thalweg produce orders --file orders.jsonl --value-schema orders-value\n  \
-    tail -F app.log | thalweg produce logs --compression zstd --header host=web-1\n  \
-    thalweg consume orders --format json | thalweg produce orders-copy --format json\n  \
-    echo user-7 | thalweg produce users --format key        (a tombstone: it deletes the key)")]
 pub(crate) struct ProduceArgs {
     /// The topic; it must exist
     #[arg(add = ArgValueCandidates::new(complete::topics))]

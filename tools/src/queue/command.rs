@@ -80,9 +80,6 @@ pub(crate) enum QueueCommand {
     /// The command also needs the right describe-configs on the group, to find the dead-letter
     /// topic. It uses about 100 bytes of memory for each letter.
     Redrive(RedriveArgs),
-    // Newcomers try `queue reset`, for which clap's error has no advice.
-    #[command(external_subcommand)]
-    Unknown(Vec<String>),
 }
 
 fn queue_name(arg: Arg, help: &'static str) -> Arg {
@@ -105,10 +102,6 @@ impl QueueCommand {
             Self::Resume(target) => runtime.block_on(change::set_paused(&target, false, console)),
             Self::Letters(args) => runtime.block_on(args.run(console)),
             Self::Redrive(args) => runtime.block_on(args.run(console)),
-            Self::Unknown(words) => Err(Failure::usage(format!(
-                "`thalweg queue` has no command {:?}; `thalweg queue --help` lists its commands\n  hint: {IS_GROUP}",
-                words.first().map_or("", String::as_str)
-            ))),
         }
     }
 }

@@ -18,10 +18,7 @@ use crate::table::Table;
 #[derive(Debug, Args)]
 #[command(
     after_help = "BLOCKS is the number of later jobs of the same key that wait for the job. The jobs that block the most \
-    come first. Jobs that only wait for a worker, or behind their key, are not listed.\n\n\
-    Examples:\n  \
-    thalweg queue jobs mailers --blocking\n  \
-    thalweg queue jobs mailers --key ann"
+    come first. Jobs that only wait for a worker, or behind their key, are not listed."
 )]
 pub(crate) struct JobsArgs {
     /// Only the jobs in this topic
@@ -48,9 +45,6 @@ pub(crate) struct JobsArgs {
 
 /// Options of `thalweg queue retry`.
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  \
-    thalweg queue retry mailers mails:0/17\n  \
-    thalweg queue retry mailers --key ann")]
 pub(crate) struct RetryArgs {
     #[command(flatten)]
     chosen: Chosen,
@@ -60,10 +54,7 @@ pub(crate) struct RetryArgs {
 #[derive(Debug, Args)]
 #[command(
     after_help = "`thalweg queue redrive` runs a skipped job after all. A repetition with --key may skip the next job of \
-    that key.\n\n\
-    Examples:\n  \
-    thalweg queue skip mailers mails:0/17\n  \
-    thalweg queue skip mailers --key ann"
+    that key."
 )]
 pub(crate) struct SkipArgs {
     /// Drop the jobs for good; a queue without a dead-letter topic skips jobs only with this option

@@ -37,11 +37,7 @@ pub(crate) struct LettersArgs {
 #[command(
     after_help = "Each job gets further attempts, and runs from its original record. Other readers of the topic therefore see \
     no record twice. In an ordered queue, the job becomes the next job of its key.\n\n\
-    You can interrupt and repeat the command, because the queue remembers which letters were redriven.\n\n\
-    Examples:\n  \
-    thalweg queue redrive mailers --all --dry-run\n  \
-    thalweg queue redrive mailers --all\n  \
-    thalweg queue redrive mailers 0/17 1/40-59"
+    You can interrupt and repeat the command, because the queue remembers which letters were redriven."
 )]
 pub(crate) struct RedriveArgs {
     /// Redrive all letters that the queue has now

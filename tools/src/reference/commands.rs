@@ -5,6 +5,7 @@ use clap::{Arg, ArgAction, Args, Command, CommandFactory};
 use super::page::{Page, codes, prose, sentence, table};
 use crate::cli::Cli;
 use crate::connect::Connect;
+use crate::help::with_examples;
 
 /// An option or argument, and its meaning.
 type Row = [String; 2];
@@ -19,7 +20,7 @@ fn built(mut command: Command) -> Command {
 
 /// All commands that `--help` shows, with names such as `topic create`.
 pub(super) fn all() -> Vec<(String, Command)> {
-    below("", &built(Cli::command()))
+    below("", &built(with_examples(Cli::command())))
 }
 
 fn below(prefix: &str, parent: &Command) -> Vec<(String, Command)> {

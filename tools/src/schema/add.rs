@@ -14,9 +14,6 @@ use crate::console::Console;
 
 /// Options of `thalweg schema add` and `check`.
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  \
-    thalweg schema add orders-value order.avsc --reference shop.Customer=customer\n  \
-    thalweg schema check orders-value proto/shop/order.proto --import-path proto")]
 pub(crate) struct AddArgs {
     /// The subject; serializers use TOPIC-value and TOPIC-key
     #[arg(value_parser = NonEmptyStringValueParser::new(), add = ArgValueCandidates::new(complete::subjects))]

@@ -61,10 +61,7 @@ const REGISTRY_HELP: &str = "The registry with whose schemas Avro, Protobuf and 
     THALWEG_KEY_BASE64, THALWEG_QUEUE, THALWEG_TOPIC, THALWEG_PARTITION, THALWEG_OFFSET, THALWEG_TIMESTAMP and \
     THALWEG_ATTEMPT. A header such as trace-id is in THALWEG_HEADER_TRACE_ID, and all headers are in \
     THALWEG_HEADERS, as JSON.\n\n\
-    Exit code 0 accepts the record, and 65 makes it a dead letter. After any other end it is tried again.\n\n\
-    Examples:\n  \
-    thalweg work mailers --jobs 8 -- ./send-mail\n  \
-    thalweg work hooks -- curl -fsS --data-binary @- http://localhost:8080/hook"
+    Exit code 0 accepts the record, and 65 makes it a dead letter. After any other end it is tried again."
 )]
 // A command expects one form of input, which a variable for other commands must not change.
 #[command(

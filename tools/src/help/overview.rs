@@ -1,10 +1,12 @@
-//! The overview of `thalweg --help`, which lists the commands under headings.
+//! The list of all commands under headings, in the help of `thalweg` itself.
 //!
 //! Clap has headings only for options, so the list of commands is written into its template.
 
 use std::fmt::Write;
 
 use clap::Command;
+
+use super::examples;
 
 /// Each heading with the first command below it. The commands follow in the order of their
 /// declaration, so a new command appears under the heading of its neighbours.
@@ -17,14 +19,13 @@ const HEADINGS: [(&str, &str); 6] = [
     ("Trying, measuring and your shell", "demo"),
 ];
 
-const FIRST_STEPS: [(&str, &str); 3] = [
-    ("thalweg demo --console", "Explore a running cluster in your browser"),
-    ("thalweg serve", "Run a broker for Kafka's clients on 127.0.0.1:9092"),
-    ("thalweg serve --temporary", "Run a broker for a test"),
-];
+/// The heading above this command of the top command, if it is the first below its heading.
+pub(super) fn heading_above(name: &str) -> Option<&'static str> {
+    HEADINGS.into_iter().find(|(_, first)| *first == name).map(|(heading, _)| heading)
+}
 
-/// Changes the help of the top command, and nothing else.
-pub(crate) fn with_headings(top: Command) -> Command {
+/// Changes the long help of the top command, and nothing else.
+pub(super) fn with_headings(top: Command) -> Command {
     let header = top.get_styles().get_header();
     let literal = top.get_styles().get_literal();
     let shown = || top.get_subcommands().filter(|command| !command.is_hide_set());
@@ -33,7 +34,7 @@ pub(crate) fn with_headings(top: Command) -> Command {
     let mut template = String::from("{about-with-newline}\n{usage-heading} {usage}\n");
     for command in shown() {
         let name = command.get_name();
-        if let Some((heading, _)) = HEADINGS.iter().find(|(_, first)| *first == name) {
+        if let Some(heading) = heading_above(name) {
             _ = writeln!(template, "\n{header}{heading}:{header:#}");
         }
         let summary = command.get_about().map(ToString::to_string).unwrap_or_default();
@@ -41,8 +42,8 @@ pub(crate) fn with_headings(top: Command) -> Command {
     }
     _ = write!(template, "\n{header}Options:{header:#}\n{{options}}\n\n");
     _ = writeln!(template, "{header}Where to begin:{header:#}");
-    for (line, purpose) in FIRST_STEPS {
-        _ = writeln!(template, "  {literal}{line:25}{literal:#}  {purpose}");
+    for example in examples::of(&top, "") {
+        _ = writeln!(template, "  {example}");
     }
     template.push_str("\n`thalweg help COMMAND` explains a command and its options.");
     top.help_template(template)
