@@ -8,6 +8,7 @@ use std::task::{Context, Poll};
 
 use serde::Serialize;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::topics::readable_value;
 use thalweg_operations::values::printable;
 
 use crate::reader::OutputReader;
@@ -78,6 +79,12 @@ impl Console {
     /// Whether standard error is a terminal, for progress bars and questions.
     pub const fn errors_are_terminal(&self) -> bool {
         self.errors_are_terminal
+    }
+
+    /// The value of a setting for a table. A terminal gets durations and sizes with their units,
+    /// and a pipe the exact text.
+    pub fn setting(&self, key: &str, value: &str) -> String {
+        if self.is_terminal { readable_value(key, value) } else { value.to_owned() }
     }
 
     /// Adds colour codes to the text if colours are on.

@@ -1,5 +1,5 @@
-//! `thalweg topic apply`: makes topics, ACLs and quotas match a file. Shows the differences first,
-//! and asks for confirmation.
+//! `thalweg topic apply`: makes topics, queues, ACLs and quotas match a file. Shows the differences
+//! first, and asks for confirmation.
 
 use std::path::PathBuf;
 
@@ -8,6 +8,7 @@ use serde::Serialize;
 use thalweg_client::Admin;
 use thalweg_operations::access::{self, ShownAcl, group_quota_warning};
 use thalweg_operations::failure::Failure;
+use thalweg_operations::queues::QueueDifference;
 use thalweg_operations::topics::{self, moved_keys_note, seconds_warnings};
 use thalweg_operations::values;
 
@@ -22,7 +23,7 @@ use crate::console::Console;
 /// Options of `thalweg topic apply`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "What the file does not name stays as it is: topics, settings, ACLs and quotas. \
+    after_help = "What the file does not name stays as it is: topics, queues, settings, ACLs and quotas. \
     No topic is deleted, and no partition removed.\n\n\
     Such a file:\n  \
     [[topic]]\n  \
@@ -31,6 +32,11 @@ use crate::console::Console;
     replication_factor = 3\n  \
     config.retention.ms = \"7d\"\n  \
     config.cleanup.policy = \"compact\"\n\n  \
+    [[queue]]\n  \
+    name = \"mailers\"\n  \
+    topics = [\"orders\"]\n  \
+    attempts = 10\n  \
+    lock = \"2min\"\n\n  \
     [[acl]]\n  \
     user = \"billing\"\n  \
     operations = [\"read\"]\n  \
@@ -39,11 +45,12 @@ use crate::console::Console;
     [[quota]]\n  \
     user = \"billing\"\n  \
     consume = \"20MiB\"\n\n\
+    A [[queue]] also takes from, ordered, backoff, dead_letter_topic and config. \
     An [[acl]] also takes transactional_ids, cluster, deny and host. \
     A [[quota]] also takes client_id, produce, request_percentage and connections."
 )]
 pub(crate) struct ApplyArgs {
-    /// A TOML file that describes topics, ACLs and quotas; - is standard input
+    /// A TOML file that describes topics, queues, ACLs and quotas; - is standard input
     #[arg(value_hint = ValueHint::FilePath)]
     file: PathBuf,
     /// Only show what would change
@@ -62,6 +69,7 @@ pub(crate) struct ApplyArgs {
 pub(crate) struct Shown<'a> {
     applied: bool,
     topics: &'a [Difference],
+    queues: &'a [QueueDifference],
     /// The ACLs that are added.
     acls: Vec<ShownAcl>,
     /// The ACLs of the file's users that the file does not name. They stay.
@@ -87,6 +95,7 @@ impl ApplyArgs {
             plan.show(&wanted, console)?;
         }
         console.flush()?;
+        note_unlisted_topics(&plan, console);
         note_unlisted_acls(&plan, console);
         let changed = plan.changed_topics();
         note_moved_keys(&admin, &changed, console).await;
@@ -107,6 +116,7 @@ impl ApplyArgs {
             console.json(&Shown {
                 applied: is_applied,
                 topics: &plan.topics,
+                queues: &plan.queues,
                 acls: access::shown(&plan.access.new_acls),
                 unlisted_acls: access::shown(&plan.access.unlisted_acls),
                 quotas: plan.access.quotas.iter().map(QuotaChange::shown).collect(),
@@ -128,6 +138,19 @@ async fn note_moved_keys(admin: &Admin, changed: &[&Difference], console: &Conso
     }
 }
 
+/// A user who deletes a topic from a queue in the file must not take its jobs for ended.
+fn note_unlisted_topics(plan: &Plan, console: &Console) {
+    for queue in &plan.queues {
+        for topic in &queue.unlisted_topics {
+            let name = values::shell_word(&queue.group);
+            console.note(&format!(
+                "note: queue {name} also reads topic {topic}, until \
+                 `thalweg group delete-offsets {name} --topic {topic}`"
+            ));
+        }
+    }
+}
+
 /// A user who deletes a line from the file must not take its right for revoked.
 fn note_unlisted_acls(plan: &Plan, console: &Console) {
     if !plan.access.unlisted_acls.is_empty() {
@@ -138,7 +161,8 @@ fn note_unlisted_acls(plan: &Plan, console: &Console) {
     }
 }
 
-/// Changes the topics first, because a new denial may also apply to the caller.
+/// Changes the topics before their queues, and the ACLs last, because a new denial may also apply
+/// to the caller.
 async fn execute(admin: &Admin, plan: &Plan, console: &mut Console) -> Result<(), Failure> {
     for difference in plan.changed_topics() {
         let done = match difference.change() {
@@ -147,6 +171,19 @@ async fn execute(admin: &Admin, plan: &Plan, console: &mut Console) -> Result<()
         }?;
         if !console.is_json() {
             console.line(&format!("{done} topic {}", difference.topic))?;
+        }
+    }
+    for difference in plan.changed_queues() {
+        let done = difference.execute(admin).await?;
+        for warning in &done.warnings {
+            console.note(warning);
+        }
+        if !console.is_json() {
+            for topic in &done.result.created_topics {
+                console.line(&format!("created topic {topic}"))?;
+            }
+            let verb = if difference.is_new { "created" } else { "altered" };
+            console.heading(&format!("{verb} queue {}", difference.group))?;
         }
     }
     if plan.access.is_change() {

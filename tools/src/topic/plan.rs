@@ -3,8 +3,10 @@
 use thalweg_client::Admin;
 use thalweg_client::access::AclFilter;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::queues::QueueDifference;
 use thalweg_operations::topics::retention_to_keep;
 use thalweg_operations::values::count;
+use thalweg_operations::wording::for_http;
 
 use super::access_difference::AccessDifference;
 use super::difference::{Change, Difference};
@@ -16,6 +18,8 @@ use crate::table::Table;
 pub(super) struct Plan {
     /// Every topic of the file, also those without a change.
     pub(super) topics: Vec<Difference>,
+    /// Every queue of the file.
+    pub(super) queues: Vec<QueueDifference>,
     pub(super) access: AccessDifference,
 }
 
@@ -23,7 +27,8 @@ impl Plan {
     /// Fails if any change is impossible, so that none is made.
     pub(super) async fn checked(admin: &Admin, wanted: &Wanted) -> Result<Self, Failure> {
         let topics = compare_topics(admin, &wanted.topics).await?;
-        let plan = Self { topics, access: compare_access(admin, wanted).await? };
+        let queues = compare_queues(admin, wanted).await?;
+        let plan = Self { topics, queues, access: compare_access(admin, wanted).await? };
         for difference in plan.changed_topics() {
             match difference.change() {
                 Change::Create(topic) => drop(admin.validate_topic(topic).await?),
@@ -40,9 +45,15 @@ impl Plan {
         self.topics.iter().filter(|topic| topic.is_change()).collect()
     }
 
+    pub(super) fn changed_queues(&self) -> Vec<&QueueDifference> {
+        self.queues.iter().filter(|queue| queue.is_change()).collect()
+    }
+
     /// Whether there is anything to do.
     pub(super) fn is_change(&self) -> bool {
-        self.topics.iter().any(Difference::is_change) || self.access.is_change()
+        self.topics.iter().any(Difference::is_change)
+            || self.queues.iter().any(QueueDifference::is_change)
+            || self.access.is_change()
     }
 
     /// Prints a table and a summary for each kind of item that changes.
@@ -51,7 +62,12 @@ impl Plan {
             let line = format!("{} as the file says: nothing to change", contents(wanted));
             return Ok(console.line(&line)?);
         }
-        let sections = [self.topic_section(), self.acl_section(wanted), self.quota_section(wanted)];
+        let sections = [
+            self.topic_section(console),
+            self.queue_section(console),
+            self.acl_section(wanted),
+            self.quota_section(wanted),
+        ];
         for (index, (table, summary)) in sections.iter().flatten().enumerate() {
             if index > 0 {
                 console.line("")?;
@@ -62,18 +78,43 @@ impl Plan {
         Ok(())
     }
 
-    fn topic_section(&self) -> Option<(Table, String)> {
+    fn topic_section(&self, console: &Console) -> Option<(Table, String)> {
         let changed = self.changed_topics();
         let mut table = Table::new(&["topic", "setting", "before", "after"]);
         for Difference { topic, settings, .. } in &changed {
             for setting in settings {
-                let before = setting.before.clone().unwrap_or_else(|| "-".to_owned());
-                table.row([topic.clone(), setting.key.clone(), before, setting.after.clone()]);
+                let before = setting.before.as_deref();
+                table.row(setting_row(topic, &setting.key, before, &setting.after, console));
             }
         }
         let new = changed.iter().filter(|topic| topic.is_new).count();
         let altered = changed.len() - new;
         let same = self.topics.len() - changed.len();
+        let summary = format!("{new} to create, {altered} to change, {same} as the file says");
+        (!changed.is_empty()).then_some((table, summary))
+    }
+
+    fn queue_section(&self, console: &Console) -> Option<(Table, String)> {
+        let changed = self.changed_queues();
+        let mut table = Table::new(&["queue", "setting", "before", "after"]);
+        for queue in &changed {
+            let mut row = |key: &str, before: Option<&str>, after: &str| {
+                table.row(setting_row(&queue.group, key, before, after, console));
+            };
+            if queue.converts_group {
+                row("kind", Some("consumer group"), "queue");
+            }
+            for topic in &queue.added_topics {
+                row("topic", None, topic);
+            }
+            for setting in &queue.settings {
+                row(&setting.key, setting.before.as_deref(), &setting.after);
+            }
+        }
+        let new = changed.iter().filter(|queue| queue.is_new).count();
+        let altered = changed.len() - new;
+        let same = self.queues.len() - changed.len();
+        let new = count(new, "queue");
         let summary = format!("{new} to create, {altered} to change, {same} as the file says");
         (!changed.is_empty()).then_some((table, summary))
     }
@@ -101,9 +142,28 @@ impl Plan {
     }
 }
 
+fn setting_row(
+    owner: &str,
+    key: &str,
+    before: Option<&str>,
+    after: &str,
+    console: &Console,
+) -> [String; 4] {
+    let shown = |value: &str| match value {
+        "" => "\"\"".to_owned(),
+        value => console.setting(key, value),
+    };
+    [owner.to_owned(), key.to_owned(), before.map_or_else(|| "-".to_owned(), shown), shown(after)]
+}
+
 /// The contents of the file, such as `2 topics, 1 quota`.
-fn contents(Wanted { topics, acls, quotas }: &Wanted) -> String {
-    let kinds = [(topics.len(), "topic"), (acls.len(), "ACL"), (quotas.len(), "quota")];
+fn contents(Wanted { topics, queues, acls, quotas }: &Wanted) -> String {
+    let kinds = [
+        (topics.len(), "topic"),
+        (queues.len(), "queue"),
+        (acls.len(), "ACL"),
+        (quotas.len(), "quota"),
+    ];
     let present = kinds.into_iter().filter(|(number, _)| *number > 0);
     present.map(|(number, kind)| count(number, kind)).collect::<Vec<_>>().join(", ")
 }
@@ -129,6 +189,36 @@ async fn compare_topics(admin: &Admin, wanted: &[WantedTopic]) -> Result<Vec<Dif
     }
     refusals.push("nothing was changed".to_owned());
     Err(Failure::failed(refusals.join("\n")))
+}
+
+/// A topic of a queue must exist, or be in the file.
+async fn compare_queues(admin: &Admin, wanted: &Wanted) -> Result<Vec<QueueDifference>, Failure> {
+    let mut differences = Vec::new();
+    for queue in &wanted.queues {
+        let refused = |failure: Failure| {
+            failure.map_text(|text| format!("queue {}: {text}\nnothing was changed", queue.group))
+        };
+        let found = QueueDifference::find(admin, &queue.group, &queue.options).await;
+        // The keys of the file are those of the HTTP API.
+        let difference = found.map_err(|failure| match failure {
+            Failure::Usage(text) => refused(Failure::failed(for_http(text))),
+            other => refused(other),
+        })?;
+        let in_file = |name: &str| wanted.topics.iter().find(|topic| topic.name == name);
+        for topic in difference.added_topics.iter().filter(|topic| in_file(topic).is_none()) {
+            admin.describe_topic_metadata(topic).await.map_err(|error| refused(error.into()))?;
+        }
+        if let Some(topic) = difference.dead_letter_topic.as_deref().and_then(in_file)
+            && topic.configs.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+        {
+            let name = &topic.name;
+            let text =
+                format!("topic {name} cannot take dead letters: the file makes it compacted");
+            return Err(refused(Failure::failed(text)));
+        }
+        differences.push(difference);
+    }
+    Ok(differences)
 }
 
 /// Adds the settings that a topic needs if the change protects it.

@@ -1,4 +1,4 @@
-//! Parses a TOML file that describes topics, ACLs and quotas.
+//! Parses a TOML file that describes topics, queues, ACLs and quotas.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -9,6 +9,7 @@ use thalweg_broker::config::TopicOverrides;
 use thalweg_client::TopicName;
 use thalweg_client::access::{Acl, Quota};
 use thalweg_operations::failure::Failure;
+use thalweg_operations::queues::{QueueOptions, QueueRequest};
 use thalweg_operations::text;
 use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Table, Value};
@@ -19,6 +20,7 @@ use super::wanted_access::{WrittenAcl, WrittenQuota};
 #[derive(Debug)]
 pub(super) struct Wanted {
     pub(super) topics: Vec<WantedTopic>,
+    pub(super) queues: Vec<QueueRequest>,
     /// Their addresses have the canonical spelling.
     pub(super) acls: BTreeSet<Acl>,
     pub(super) quotas: Vec<Quota>,
@@ -40,6 +42,8 @@ struct File {
     #[serde(default)]
     topic: Vec<Written>,
     #[serde(default)]
+    queue: Vec<Spanned<WrittenQueue>>,
+    #[serde(default)]
     acl: Vec<Spanned<WrittenAcl>>,
     #[serde(default)]
     quota: Vec<Spanned<WrittenQuota>>,
@@ -55,6 +59,51 @@ struct Written {
     config: Table,
 }
 
+/// A `[[queue]]` table. Its keys follow the options of `queue create`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WrittenQueue {
+    name: String,
+    topics: Vec<String>,
+    from: Option<Value>,
+    ordered: Option<bool>,
+    attempts: Option<u16>,
+    lock: Option<Value>,
+    backoff: Option<Value>,
+    dead_letter_topic: Option<String>,
+    #[serde(default)]
+    config: Table,
+}
+
+impl WrittenQueue {
+    fn request(&self) -> Result<QueueRequest, String> {
+        let text = |value: Option<&Value>| value.map(text_of).transpose();
+        let mut configs = Vec::new();
+        for (key, value) in flatten("", &self.config) {
+            configs.push((key, text_of(value)?));
+        }
+        let topics: BTreeSet<String> = self.topics.iter().cloned().collect();
+        let options = QueueOptions {
+            topics: topics.into_iter().collect(),
+            create_topics: false,
+            from: match &self.from {
+                Some(Value::Datetime(time)) => Some(time.to_string()),
+                other => text(other.as_ref())?,
+            },
+            ordered: self.ordered,
+            attempts: self.attempts,
+            lock: text(self.lock.as_ref())?,
+            backoff: text(self.backoff.as_ref())?,
+            dead_letter_topic: self.dead_letter_topic.clone(),
+            configs,
+        };
+        options.checked_settings().map_err(Failure::into_text)?;
+        let request = QueueRequest { group: self.name.clone(), if_not_exists: false, options };
+        request.check().map_err(Failure::into_text)?;
+        Ok(request)
+    }
+}
+
 /// Reads the file; `-` is standard input.
 pub(super) fn read(path: &Path) -> Result<Wanted, Failure> {
     let text = text::read_file(path)?;
@@ -63,8 +112,12 @@ pub(super) fn read(path: &Path) -> Result<Wanted, Failure> {
 
 fn parse(text: &str) -> Result<Wanted, String> {
     let file: File = toml::from_str(text).map_err(|error| error.to_string())?;
-    if file.topic.is_empty() && file.acl.is_empty() && file.quota.is_empty() {
-        return Err("it has no [[topic]], [[acl]] or [[quota]]; \
+    if file.topic.is_empty()
+        && file.queue.is_empty()
+        && file.acl.is_empty()
+        && file.quota.is_empty()
+    {
+        return Err("it has no [[topic]], [[queue]], [[acl]] or [[quota]]; \
             `thalweg topic apply --help` shows such a file"
             .to_owned());
     }
@@ -73,7 +126,23 @@ fn parse(text: &str) -> Result<Wanted, String> {
     for table in &file.acl {
         acls.extend(table.get_ref().acls().map_err(|problem| located(text, table, &problem))?);
     }
-    Ok(Wanted { topics, acls, quotas: parse_quotas(text, &file.quota)? })
+    let queues = parse_queues(text, &file.queue)?;
+    Ok(Wanted { topics, queues, acls, quotas: parse_quotas(text, &file.quota)? })
+}
+
+fn parse_queues(text: &str, tables: &[Spanned<WrittenQueue>]) -> Result<Vec<QueueRequest>, String> {
+    let mut names = BTreeSet::new();
+    let mut queues = Vec::new();
+    for table in tables {
+        let queue = table.get_ref();
+        let wrong =
+            |problem: &str| located(text, table, &format!("queue {}: {problem}", queue.name));
+        if !names.insert(&queue.name) {
+            return Err(wrong("it stands there twice"));
+        }
+        queues.push(queue.request().map_err(|problem| wrong(&problem))?);
+    }
+    Ok(queues)
 }
 
 fn parse_quotas(text: &str, tables: &[Spanned<WrittenQuota>]) -> Result<Vec<Quota>, String> {
@@ -231,6 +300,24 @@ mod tests {
             ("quota", "consume = 1\n[[quota]]\nuser = 'a'\nconsume = 2", "line 5: consumer_byte"),
         ] {
             let error = parse(&format!("\n[[{table}]]\nuser = 'a'\n{keys}")).unwrap_err();
+            assert!(error.contains(expected), "{keys:?}: {error}");
+        }
+    }
+
+    #[test]
+    fn mistakes_in_queues_are_named() {
+        for (keys, expected) in [
+            ("", "missing field `topics`"),
+            ("topics = []", "line 2: queue q: a queue needs at least one topic"),
+            ("topics = ['a']\nlock = 30", "write 30s or 30ms"),
+            ("topics = ['a']\nlock = '2d'", "expected a time from 1000 to 43200000 ms"),
+            ("topics = ['a']\nfrom = 'soon'", "expected: beginning"),
+            ("topics = ['a']\nattempt = 3", "unknown field `attempt`"),
+            ("topics = ['a']\nconfig.share.orderin = 'key'", "did you mean share.ordering?"),
+            ("topics = ['a']\nordered = true\nconfig.share.ordering = 'none'", "given twice"),
+            ("topics = ['a']\n[[queue]]\nname = 'q'\ntopics = ['b']", "line 5: queue q: it stands"),
+        ] {
+            let error = parse(&format!("\n[[queue]]\nname = 'q'\n{keys}")).unwrap_err();
             assert!(error.contains(expected), "{keys:?}: {error}");
         }
     }

@@ -34,6 +34,21 @@ pub struct QueueRequest {
     pub options: QueueOptions,
 }
 
+impl QueueRequest {
+    /// Makes the checks that need no cluster.
+    pub fn check(&self) -> Result<(), Failure> {
+        if !(1..=NAME_BYTES_MAX).contains(&self.group.len()) {
+            return Err(Failure::usage(format!(
+                "the name of a queue has 1 to {NAME_BYTES_MAX} bytes"
+            )));
+        }
+        if self.options.topics.is_empty() {
+            return Err(Failure::usage("a queue needs at least one topic"));
+        }
+        self.options.start().map(drop)
+    }
+}
+
 /// Changes to a queue. Its topics stay, and the named topics are added.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -68,10 +83,10 @@ pub struct QueueDone {
 }
 
 /// The group before the change.
-struct Before {
-    topics: BTreeSet<String>,
+pub(super) struct Before {
+    pub(super) topics: BTreeSet<String>,
     /// The settings that are not at their defaults.
-    settings: BTreeMap<String, String>,
+    pub(super) settings: BTreeMap<String, String>,
 }
 
 pub fn create<'a>(
@@ -80,14 +95,7 @@ pub fn create<'a>(
 ) -> BoxFuture<'a, Result<Warned<QueueDone>, Failure>> {
     Box::pin(async move {
         let QueueRequest { group, if_not_exists, options } = request;
-        if !(1..=NAME_BYTES_MAX).contains(&group.len()) {
-            return Err(Failure::usage(format!(
-                "the name of a queue has 1 to {NAME_BYTES_MAX} bytes"
-            )));
-        }
-        if options.topics.is_empty() {
-            return Err(Failure::usage("a queue needs at least one topic"));
-        }
+        request.check()?;
         let mut changes = options.changes(&[])?;
         let existing = match admin.describe_queue(group).await {
             Ok(queue) if *if_not_exists => {
@@ -144,15 +152,14 @@ pub fn alter<'a>(
         let mut changes = options.changes(resets)?;
         let queue = admin.describe_queue(group).await?;
         let before = Before::read(admin, group, Some(&queue.group)).await?;
-        let names_topic = options.dead_letter_topic.as_ref().is_some_and(|name| !name.is_empty());
-        if names_topic && !before.settings.contains_key(DEAD_LETTER_COPY) {
+        if options.names_letter_topic() && !before.settings.contains_key(DEAD_LETTER_COPY) {
             changes.entry(DEAD_LETTER_COPY.to_owned()).or_insert(Some("true".to_owned()));
         }
         apply(admin, group, options, changes, before).await
     })
 }
 
-async fn idle_group(admin: &Admin, group: &str) -> Result<DescribedGroup, Failure> {
+pub(super) async fn idle_group(admin: &Admin, group: &str) -> Result<DescribedGroup, Failure> {
     let described = admin.describe_group(group).await?;
     if described.members.is_empty() {
         return Ok(described);
@@ -231,7 +238,7 @@ fn kept_offsets_warning(group: &str, topic: &str) -> String {
 }
 
 impl Before {
-    async fn read(
+    pub(super) async fn read(
         admin: &Admin,
         group: &str,
         described: Option<&DescribedGroup>,

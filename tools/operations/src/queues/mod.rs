@@ -4,6 +4,7 @@
 //! A queue is a group, so [`groups`](crate::groups) describes, resets and deletes it.
 
 mod change;
+mod difference;
 mod group;
 mod job_changes;
 mod jobs;
@@ -18,6 +19,7 @@ mod redrive;
 mod topics;
 
 pub use change::{QueueChange, QueueDone, QueueRequest, alter, create};
+pub use difference::{ChangedQueueSetting, QueueDifference};
 pub use group::{list, require};
 pub use job_changes::{ChangedJob, ChangedJobs, JobChoice, SkipRequest, retry, skip};
 pub use jobs::{Acknowledged, FailedReceipt, JsonJob, QueueCache, acknowledge};

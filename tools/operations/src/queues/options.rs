@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
-use thalweg_base::config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC};
+use thalweg_base::config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings};
 use thalweg_client::StartAt;
 
 use crate::failure::Failure;
@@ -51,6 +51,10 @@ pub struct QueueOptions {
 }
 
 impl QueueOptions {
+    pub(super) fn names_letter_topic(&self) -> bool {
+        self.dead_letter_topic.as_ref().is_some_and(|name| !name.is_empty())
+    }
+
     pub(super) fn start(&self) -> Result<StartAt, Failure> {
         let Some(text) = &self.from else { return Ok(StartAt::Earliest) };
         if self.topics.is_empty() {
@@ -60,6 +64,16 @@ impl QueueOptions {
         }
         let StartFrom(start) = text.parse().map_err(|it: String| invalid("from", text, &it))?;
         Ok(start)
+    }
+
+    /// The settings that these options name, in the form in which brokers store them.
+    pub fn checked_settings(&self) -> Result<BTreeMap<String, String>, Failure> {
+        let mut settings = BTreeMap::new();
+        for (key, value) in self.changes(&[])? {
+            let stored = GroupSettings::check(&key, value.as_deref()).map_err(Failure::usage)?;
+            settings.extend(stored.map(|stored| (key, stored)));
+        }
+        Ok(settings)
     }
 
     /// The settings that these options and `resets` name. Each may be named only once.

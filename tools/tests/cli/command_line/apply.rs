@@ -60,3 +60,56 @@ fn apply_changes_topics_to_match_the_file() {
     let orders = broker.run(&["topic", "describe", "orders", "--output", "json"]).good().json();
     assert_eq!(orders["partitions"].as_array().unwrap().len(), 4, "one refusal is for all");
 }
+
+const QUEUES: &str = r#"
+[[topic]]
+name = "mails"
+
+[[queue]]
+name = "mailers"
+topics = ["mails"]
+from = "end"
+ordered = true
+lock = "2min"
+config.share.retry.backoff.max.ms = "1h"
+"#;
+
+#[test]
+fn apply_creates_and_changes_queues() {
+    let (_folder, broker) = broker();
+    let apply = |file: &str, option: &str| {
+        broker.run_with(&["topic", "apply", "-", option], file.as_bytes())
+    };
+    let described = || broker.run(&["queue", "describe", "mailers"]);
+    let planned = apply(QUEUES, "--dry-run").good().stdout;
+    assert!(planned.contains("1 queue to create") && planned.contains("dlq.mailers"), "{planned}");
+    described().failed(1, &["no queue"]);
+
+    for (impossible, cause) in [
+        (QUEUES.replace("[\"mails\"]", "[\"males\"]"), "males"),
+        (format!("{QUEUES}dead_letter_topic = \"mails\""), "it is a topic of the queue"),
+        (
+            format!(
+                "{QUEUES}[[topic]]\nname = \"dlq.mailers\"\nconfig.cleanup.policy = \"compact\""
+            ),
+            "compacted",
+        ),
+    ] {
+        apply(&impossible, "--yes").failed(1, &["queue mailers: ", cause, "nothing was changed"]);
+    }
+    broker.run(&["topic", "describe", "mails"]).failed(1, &["mails"]);
+
+    assert!(apply(QUEUES, "--yes").good().stdout.contains("created queue mailers"));
+    assert!(described().good().stdout.contains("lock 2min"));
+    assert!(apply(QUEUES, "--yes").good().stdout.contains("nothing to change"));
+
+    // The start applies only to an added topic, so the job in the first topic stays.
+    broker.run_with(&["produce", "mails"], b"welcome\n").good();
+    let changed = QUEUES.replace("2min", "5min").replace("mails", "letters");
+    let applied = apply(&changed, "--yes").good();
+    assert!(applied.stderr.contains("also reads topic mails"), "{applied:?}");
+    assert!(described().good().stdout.contains("lock 5min"));
+    let queue = broker.run(&["queue", "describe", "mailers", "--output", "json"]).good().json();
+    assert_eq!(queue["lag_records"], 1, "{queue}");
+    assert!(apply(&changed, "--yes").good().stdout.contains("nothing to change"));
+}

@@ -1,0 +1,122 @@
+//! Compares the options of a queue with the cluster, and changes nothing.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::BoxFuture;
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_base::config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings};
+use thalweg_client::{Admin, ErrorCode};
+
+use super::change::{Before, QueueChange, QueueDone, QueueRequest, alter, create, idle_group};
+use super::options::{QueueOptions, presets};
+use super::topics::{missing_dead_letter_topic, unfit};
+use crate::failure::Failure;
+use crate::results::Warned;
+
+/// The changes that give a queue the topics and the settings of some options.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct QueueDifference {
+    pub group: String,
+    #[serde(rename = "new")]
+    pub is_new: bool,
+    /// Whether a consumer group of this name becomes the queue, at the same offsets.
+    pub converts_group: bool,
+    /// The topics that the queue gets.
+    pub added_topics: Vec<String>,
+    /// The topics of the queue that the options do not name. They stay.
+    pub unlisted_topics: Vec<String>,
+    /// The settings that change.
+    pub settings: Vec<ChangedQueueSetting>,
+    /// After the change; null if the queue drops its dead jobs.
+    pub dead_letter_topic: Option<String>,
+    #[serde(skip)]
+    options: QueueOptions,
+}
+
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ChangedQueueSetting {
+    pub key: String,
+    /// Null for a new queue.
+    pub before: Option<String>,
+    pub after: String,
+}
+
+impl QueueDifference {
+    /// Fails if the change is impossible. The topics of the options may not exist yet, so the
+    /// caller checks them.
+    pub fn find<'a>(
+        admin: &'a Admin,
+        group: &'a str,
+        options: &'a QueueOptions,
+    ) -> BoxFuture<'a, Result<Self, Failure>> {
+        Box::pin(async move {
+            let (described, is_new) = match admin.describe_queue(group).await {
+                Ok(queue) => (Some(queue.group), false),
+                Err(error) => match error.code() {
+                    Some(ErrorCode::UnknownGroup) => (None, true),
+                    Some(ErrorCode::GroupKind) => (Some(idle_group(admin, group).await?), true),
+                    _ => return Err(error.into()),
+                },
+            };
+            let before = Before::read(admin, group, described.as_ref()).await?;
+            let mut after = if is_new { presets(group) } else { BTreeMap::new() };
+            after.extend(before.settings.clone());
+            after.extend(options.checked_settings()?);
+            if options.names_letter_topic() {
+                after.entry(DEAD_LETTER_COPY.to_owned()).or_insert_with(|| "true".to_owned());
+            }
+            let is_added = |topic: &&String| is_new || !before.topics.contains(*topic);
+            let unlisted = before.topics.iter().filter(|topic| !options.topics.contains(topic));
+            let difference = Self {
+                group: group.to_owned(),
+                is_new,
+                converts_group: is_new && described.is_some(),
+                added_topics: options.topics.iter().filter(is_added).cloned().collect(),
+                unlisted_topics: unlisted.cloned().collect(),
+                settings: changed_settings((!is_new).then_some(&before.settings), &after),
+                dead_letter_topic: after.remove(DEAD_LETTER_TOPIC).filter(|name| !name.is_empty()),
+                options: options.clone(),
+            };
+            let letter_topic = difference.dead_letter_topic.as_ref();
+            if let Some(name) = letter_topic.filter(|_| difference.is_change()) {
+                if options.topics.contains(name) || before.topics.contains(name) {
+                    return Err(unfit(name, "it is a topic of the queue"));
+                }
+                missing_dead_letter_topic(admin, name).await?;
+            }
+            Ok(difference)
+        })
+    }
+
+    pub const fn is_change(&self) -> bool {
+        self.is_new || !self.added_topics.is_empty() || !self.settings.is_empty()
+    }
+
+    /// Makes the changes. The start of the options applies only to the added topics.
+    pub async fn execute(&self, admin: &Admin) -> Result<Warned<QueueDone>, Failure> {
+        let from = self.options.from.clone().filter(|_| !self.added_topics.is_empty());
+        let options =
+            QueueOptions { topics: self.added_topics.clone(), from, ..self.options.clone() };
+        if self.is_new {
+            let request = QueueRequest { group: self.group.clone(), if_not_exists: false, options };
+            return create(admin, &request).await;
+        }
+        alter(admin, &self.group, &QueueChange { resets: Vec::new(), options }).await
+    }
+}
+
+/// Both maps leave out the defaults. `before` is `None` for a new queue.
+fn changed_settings(
+    before: Option<&BTreeMap<String, String>>,
+    after: &BTreeMap<String, String>,
+) -> Vec<ChangedQueueSetting> {
+    let described = before.map(GroupSettings::describe).unwrap_or_default();
+    let changed = after.iter().filter_map(|(key, after)| {
+        let before = described.iter().find(|setting| setting.key == key);
+        let before = before.map(|setting| setting.value.clone());
+        let setting = ChangedQueueSetting { key: key.clone(), before, after: after.clone() };
+        (setting.before.as_ref() != Some(after)).then_some(setting)
+    });
+    changed.collect()
+}
