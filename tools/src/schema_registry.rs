@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::Args;
 use thalweg_broker::config::BrokerConfig;
@@ -9,7 +10,8 @@ use thalweg_client::{Client, ConsumedRecord};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::read::Encoding;
 use thalweg_operations::values::printable;
-use thalweg_schemas::{DecodeError, DecodedRecord, Decoder, RegistryOptions, SchemaKey};
+use thalweg_schemas::{DecodeError, DecodedRecord, Decoder, Parts, RegistryOptions, SchemaKey};
+use tokio::time::timeout;
 
 use crate::console::Console;
 use crate::shown_options::file_option;
@@ -17,6 +19,15 @@ use crate::stderr::note;
 
 /// The most warnings of one command. Binary values may seem to have any number of schemas.
 const WARNINGS_MAX: usize = 10;
+
+const KEPT_BYTES: &str = "note: these records have a schema, but a pipe or a file gets their bytes; \
+    `--schema-registry cluster` decodes them to JSON, and `--schema-registry off` omits this note";
+
+/// Later records are not checked for that note, so that a large copy keeps its speed.
+const NOTE_CHECKS_MAX: usize = 10_000;
+
+/// The longest wait for the registry that this note may cause.
+const NOTE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The options of a client command. Their variables are those of the broker's settings.
 #[derive(Debug, Args)]
@@ -78,25 +89,72 @@ impl RegistryArgs {
         self.url.is_some()
     }
 
-    /// Whether formats that print exact bytes get JSON instead. A program that has not asked for
-    /// that may be copying records.
-    pub(crate) const fn decodes_raw_output(&self, console: &Console, encoding: Encoding) -> bool {
-        self.is_given() || matches!(encoding, Encoding::Readable) || console.is_terminal()
+    /// `parts` names the parts that the format shows decoded. Its argument says whether those that
+    /// it prints as exact bytes get JSON instead. They do not for a program that has not asked for
+    /// that, because the program may be copying records.
+    pub(crate) fn for_printing(
+        &self,
+        decoder: &Decoder,
+        parts: impl Fn(bool) -> Parts,
+        encoding: Encoding,
+        console: &Console,
+    ) -> WarningDecoder {
+        let decoded =
+            parts(self.is_given() || encoding == Encoding::Readable || console.is_terminal());
+        let on_terminal = parts(true);
+        let kept = Parts {
+            key: on_terminal.key && !decoded.key,
+            value: on_terminal.value && !decoded.value,
+        };
+        let is_watched = console.errors_are_terminal() && (kept.key || kept.value);
+        WarningDecoder {
+            decoder: decoder.clone().only(decoded),
+            kept_bytes: decoder.clone().only(kept),
+            note_checks_left: if is_watched { NOTE_CHECKS_MAX } else { 0 },
+            encoding,
+            warned: HashSet::new(),
+        }
     }
+}
+
+/// The encoding of `consume` and `find`. Without the option, only people get readable times.
+pub(crate) fn printed_encoding(
+    given: Option<Encoding>,
+    is_json: bool,
+    console: &Console,
+) -> Encoding {
+    let is_for_people = console.is_terminal() && !is_json;
+    given.unwrap_or(if is_for_people { Encoding::Readable } else { Encoding::Text })
 }
 
 /// Decodes the records that a command prints, and warns once for each schema that fails, leaves a
 /// field raw or allows two readings.
 pub(crate) struct WarningDecoder {
     decoder: Decoder,
+    /// For the parts that a pipe gets as bytes.
+    kept_bytes: Decoder,
+    /// The number of further records that may cause the note about those parts.
+    note_checks_left: usize,
     encoding: Encoding,
     /// The schemas with a warning, and whether the part was decoded nevertheless.
     warned: HashSet<(SchemaKey, bool)>,
 }
 
 impl WarningDecoder {
-    pub(crate) fn new(decoder: Decoder, encoding: Encoding) -> Self {
-        Self { decoder, encoding, warned: HashSet::new() }
+    /// Says once that the pipe gets other output than a terminal. A pipe needs no registry, so the
+    /// search ends if the registry does not answer.
+    async fn note_kept_bytes(&mut self, record: &ConsumedRecord) {
+        let Some(left) = self.note_checks_left.checked_sub(1) else { return };
+        self.note_checks_left = left;
+        let decoding = timeout(NOTE_WAIT_MAX, self.encoding.decode(&self.kept_bytes, record));
+        match Box::pin(decoding).await {
+            Ok(decoded) if decoded.key_json().or(decoded.value_json()).is_some() => {
+                note(KEPT_BYTES);
+            }
+            Ok(decoded) if decoded.error().is_none() => return,
+            _ => {}
+        }
+        self.note_checks_left = 0;
     }
 
     /// Fails if the registry is unavailable: bytes in the place of all JSON would break a pipeline.
@@ -104,6 +162,7 @@ impl WarningDecoder {
         &mut self,
         record: &ConsumedRecord,
     ) -> Result<DecodedRecord, Failure> {
+        self.note_kept_bytes(record).await;
         let decoded = self.encoding.decode(&self.decoder, record).await;
         for (name, part) in [("key", &decoded.key), ("value", &decoded.value)] {
             let Some(part) = part else { continue };

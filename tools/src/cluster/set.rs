@@ -92,7 +92,8 @@ impl SetArgs {
         }
         let mut table = Table::new(&["setting", "value", "from"]);
         for ShownSetting { key, value, source } in settings {
-            table.row([key, value.unwrap_or("-"), source].map(str::to_owned));
+            let value = console.setting(key, value.unwrap_or("-"));
+            table.row([key.to_owned(), value, source.to_owned()]);
         }
         Ok(console.table(&table)?)
     }

@@ -23,14 +23,7 @@ const NEWEST_BYTES_MAX: usize = 512 * 1024 * 1024;
 /// Options of `thalweg consume`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Without --follow, --count and --exit-when-idle it ends at the end that the log has when it starts.\n\n\
-    Examples:\n  \
-    thalweg consume events --from beginning --count 10 --format json\n  \
-    thalweg consume events --from 2018-02-01 --until 2018-02-02T12:00:00Z --format '%d %k %v'\n  \
-    thalweg consume events --last 10 --follow\n  \
-    thalweg consume events --count 1 --deadline 5s\n  \
-    thalweg consume events --group alerts --follow\n  \
-    thalweg consume --pattern 'orders\\..*' --group billing --follow"
+    after_help = "Without --follow, --count and --exit-when-idle it ends at the end that the log has when it starts."
 )]
 pub(crate) struct ConsumeArgs {
     /// The topic (or --pattern)
@@ -44,11 +37,16 @@ pub(crate) struct ConsumeArgs {
 
     /// Where to start: beginning, end, an offset, a time (2018-02-01T12:30:00Z, @milliseconds), or
     /// how long ago (1h)
-    #[arg(long, value_name = "WHERE", default_value = "beginning", allow_negative_numbers = true)]
+    #[arg(
+        long,
+        value_name = "POSITION",
+        default_value = "beginning",
+        allow_negative_numbers = true
+    )]
     pub(super) from: StartFrom,
 
     /// Where to stop, written as for --from; the record at this position is not printed
-    #[arg(long, value_name = "WHERE", conflicts_with = "follow", allow_negative_numbers = true)]
+    #[arg(long, value_name = "POSITION", conflicts_with = "follow", allow_negative_numbers = true)]
     pub(super) until: Option<EndBefore>,
 
     /// Print the newest records, ordered by time; with --follow then also new ones
@@ -89,9 +87,10 @@ pub(crate) struct ConsumeArgs {
     #[arg(long, value_name = "PATHS", requires = "format")]
     pub(super) columns: Option<Columns>,
 
-    /// How keys, values and headers are printed
-    #[arg(long, value_enum, default_value = "text")]
-    pub(super) encoding: Encoding,
+    /// How keys, values and headers are printed (default: readable on a terminal, but text in a
+    /// pipe and in JSON)
+    #[arg(long, value_enum)]
+    pub(super) encoding: Option<Encoding>,
 
     /// Read as a member of this consumer group: its members share the partitions and continue at
     /// the committed offsets; --from applies only to partitions without a committed offset

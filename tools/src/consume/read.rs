@@ -14,7 +14,7 @@ use super::options::{ConsumeArgs, Subject};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::runtime::runtime;
-use crate::schema_registry::WarningDecoder;
+use crate::schema_registry::{WarningDecoder, printed_encoding};
 
 impl ConsumeArgs {
     /// Runs the command.
@@ -37,11 +37,11 @@ impl ConsumeArgs {
         } else {
             Format::Value
         });
-        let parts = format.parts(self.registry.decodes_raw_output(console, self.encoding));
+        let encoding = printed_encoding(self.encoding, format == Format::Json, console);
+        let decoder = self.registry.decoder(&client)?;
         let decoder =
-            WarningDecoder::new(self.registry.decoder(&client)?.only(parts), self.encoding);
-        let printer =
-            Printer::new(format.with(self.columns.as_ref(), self.encoding)?, self.encoding);
+            self.registry.for_printing(&decoder, |raw| format.parts(raw), encoding, console);
+        let printer = Printer::new(format.with(self.columns.as_ref(), encoding)?, encoding);
         let Some(group) = &self.group else {
             let reading = self.read_assigned(&client, &printer, decoder, &deadline, console);
             return deadline.limit(reading).await;

@@ -23,7 +23,7 @@ use crate::connect::Connect;
 use crate::console::{Console, Paint};
 use crate::consume::{Format, Printer};
 use crate::runtime::runtime;
-use crate::schema_registry::{RegistryArgs, WarningDecoder};
+use crate::schema_registry::{RegistryArgs, WarningDecoder, printed_encoding};
 use crate::signals::EndSignals;
 
 /// Options of `thalweg find`.
@@ -31,12 +31,7 @@ use crate::signals::EndSignals;
 #[command(
     group = ArgGroup::new("condition").required(true).multiple(true),
     after_help = "A record must meet all conditions. A key is looked up in an index; without a key the brokers read the whole \
-    range. The exit code is 1 if a part of the topic is damaged or unavailable. Ctrl-C prints the cursor for --resume.\n\n\
-    Examples:\n  \
-    thalweg find orders --key order-17\n  \
-    thalweg find orders --header trace=4bf92f35 --from 1h\n  \
-    thalweg find orders --field customer.id=42 --contains refund --output json\n  \
-    thalweg find orders --key-contains 4711 --field 'total>100' --format csv --columns id,total"
+    range. The exit code is 1 if a part of the topic is damaged or unavailable. Ctrl-C prints the cursor for --resume."
 )]
 pub(crate) struct FindArgs {
     /// The topic
@@ -70,11 +65,11 @@ pub(crate) struct FindArgs {
 
     /// The oldest position to search: beginning, an offset, a time (2018-02-01T12:30:00Z,
     /// @milliseconds), or how long ago (1h)
-    #[arg(long, value_name = "WHERE", default_value = "beginning")]
+    #[arg(long, value_name = "POSITION", default_value = "beginning")]
     from: StartFrom,
 
     /// Search only before this position, written as for --from
-    #[arg(long, value_name = "WHERE", default_value = "end")]
+    #[arg(long, value_name = "POSITION", default_value = "end")]
     until: EndBefore,
 
     /// The partition (default: all of them)
@@ -111,9 +106,10 @@ pub(crate) struct FindArgs {
     #[arg(long, value_name = "PATHS", requires = "format")]
     columns: Option<Columns>,
 
-    /// How keys, values and headers are printed
-    #[arg(long, value_enum, default_value = "text")]
-    encoding: Encoding,
+    /// How keys, values and headers are printed (default: readable on a terminal, but text in a
+    /// pipe and in JSON)
+    #[arg(long, value_enum)]
+    encoding: Option<Encoding>,
 
     #[command(flatten)]
     registry: RegistryArgs,
@@ -170,6 +166,11 @@ impl FindArgs {
         console.is_json() && self.format.is_none()
     }
 
+    fn encoding(&self, console: &Console) -> Encoding {
+        let is_json = self.prints_json(console) || self.format == Some(Format::Json);
+        printed_encoding(self.encoding, is_json, console)
+    }
+
     async fn search(
         &self,
         console: &mut Console,
@@ -177,12 +178,11 @@ impl FindArgs {
     ) -> Result<Ending, Failure> {
         let client = self.connect.client()?;
         let request = self.request(self.registry.decoder(&client)?);
-        let decodes_raw = self.registry.decodes_raw_output(console, self.encoding);
-        let parts = self.format.as_ref().map(|it| it.parts(decodes_raw)).unwrap_or_default();
-        let mut decoder = WarningDecoder::new(request.decoder.clone().only(parts), self.encoding);
-        let format =
-            self.format.clone().map(|format| format.with(self.columns.as_ref(), self.encoding));
-        let printer = format.transpose()?.map(|format| Printer::new(format, self.encoding));
+        let encoding = self.encoding(console);
+        let parts = |raw| self.format.as_ref().map(|format| format.parts(raw)).unwrap_or_default();
+        let mut decoder = self.registry.for_printing(&request.decoder, parts, encoding, console);
+        let format = self.format.clone().map(|format| format.with(self.columns.as_ref(), encoding));
+        let printer = format.transpose()?.map(|format| Printer::new(format, encoding));
         let printer = printer.as_ref();
         let mut finder = Finder::start(&client, &request).await?;
         printer.map_or(Ok(()), |printer| printer.begin(console.out()))?;
@@ -238,11 +238,11 @@ impl FindArgs {
         decoded: &DecodedRecord,
     ) -> Result<(), Failure> {
         if console.is_json() {
-            let record = &JsonRecord::new(&hit.record, decoded, self.encoding);
+            let record = &JsonRecord::new(&hit.record, decoded, self.encoding(console));
             return console.json(&Line::Hit { record, groups: hit.groups.as_deref() });
         }
         console.painted_line("", Paint::Bold, &text::heading(hit), "")?;
-        for (label, text) in text::details(hit, decoded, self.encoding) {
+        for (label, text) in text::details(hit, decoded, self.encoding(console)) {
             writeln!(console.out(), "  {label:<7}{text}")?;
         }
         Ok(())

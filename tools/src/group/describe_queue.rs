@@ -42,7 +42,7 @@ fn print_settings(settings: &QueueSettings, console: &mut Console) -> Result<(),
     if settings.changed().next().is_some() {
         let mut table = Table::new(&["setting", "value"]);
         for setting in settings.changed() {
-            table.row([setting.key.clone(), setting.value.clone()]);
+            table.row([setting.key.clone(), console.setting(&setting.key, &setting.value)]);
         }
         console.line("")?;
         console.table(&table)?;

@@ -1,13 +1,13 @@
 //! `thalweg group reset`: shows the new offsets of a group; with `--execute` it commits them.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{Offset, ResetTo, StartAt, TimestampMs};
+use thalweg_client::{ResetTo, StartAt};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{self, ResetPlan, ResetTarget, TopicScope, moment, offset, shift};
+use thalweg_operations::read::StartFrom;
 use thalweg_operations::values::{self, grouped};
 
 use super::file;
@@ -19,16 +19,14 @@ use crate::table::Table;
 /// Options of `thalweg group reset`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Without --execute nothing is changed. The group must have no members when it is.\n\n\
-    Examples:\n  \
-    thalweg group reset alerts --to-time 2018-02-07T00:00:00Z\n  \
-    thalweg group reset alerts --topic events:0,3 --shift-by -100 --export before.csv --execute\n  \
-    thalweg group reset alerts --from-file before.csv --execute"
+    after_help = "Without --execute nothing is changed. The group must have no members when it is."
 )]
 pub(crate) struct ResetArgs {
     /// The group
     #[arg(add = ArgValueCandidates::new(complete::groups))]
     group: String,
+    #[command(flatten)]
+    position: NewPosition,
     /// Reset only this topic, or some of its partitions: events, events:0,3; may be given several
     /// times (default: all partitions that the group reads)
     #[arg(long = "topic", value_name = "TOPIC[:PARTITION,…]")]
@@ -44,16 +42,17 @@ pub(crate) struct ResetArgs {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     export: Option<PathBuf>,
     #[command(flatten)]
-    to: To,
-    #[command(flatten)]
     connect: Connect,
 }
 
 /// The options for the new position, of which exactly one must be given.
-#[expect(clippy::struct_field_names, reason = "the options are called so")]
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
-struct To {
+struct NewPosition {
+    /// The new position: beginning, end, an offset, a time (2018-02-01T12:30:00Z, @milliseconds),
+    /// how long ago (1h), or a number of records to move by (-100, +1)
+    #[arg(long, value_name = "POSITION", allow_negative_numbers = true, value_parser = groups::reset_position)]
+    to: Option<ResetTo>,
     /// To the first record that the log still has
     #[arg(long)]
     to_earliest: bool,
@@ -61,15 +60,15 @@ struct To {
     #[arg(long)]
     to_latest: bool,
     /// To this offset
-    #[arg(long, value_name = "OFFSET", value_parser = offset, allow_negative_numbers = true)]
-    to_offset: Option<Offset>,
+    #[arg(long, value_name = "OFFSET", value_parser = parse_offset, allow_negative_numbers = true)]
+    to_offset: Option<StartAt>,
     /// To the first record with this timestamp or a later one: 2018-02-01T12:30:00Z, 2018-02-01,
     /// @milliseconds
-    #[arg(long, value_name = "MOMENT", value_parser = moment)]
-    to_time: Option<TimestampMs>,
+    #[arg(long, value_name = "MOMENT", value_parser = parse_moment)]
+    to_time: Option<StartAt>,
     /// To the first record that is not older than this: 1h, 7d
-    #[arg(long, value_name = "TIME", value_parser = values::past)]
-    by_duration: Option<Duration>,
+    #[arg(long, value_name = "TIME", value_parser = parse_age)]
+    by_duration: Option<StartAt>,
     /// By this number of records: forward, or back if it is negative
     #[arg(long, value_name = "RECORDS", allow_hyphen_values = true, value_parser = shift)]
     shift_by: Option<i64>,
@@ -78,21 +77,35 @@ struct To {
     from_file: Option<PathBuf>,
 }
 
-impl To {
+impl NewPosition {
     /// The position that applies to all partitions; `None` if a file specifies one for each.
     fn everywhere(&self) -> Option<ResetTo> {
-        let at = if self.to_earliest {
-            Some(StartAt::Earliest)
-        } else if self.to_latest {
-            Some(StartAt::Latest)
-        } else {
-            self.to_offset
-                .map(StartAt::Offset)
-                .or_else(|| self.to_time.map(StartAt::Time))
-                .or_else(|| self.by_duration.map(StartAt::Ago))
-        };
-        at.map(ResetTo::At).or_else(|| self.shift_by.map(ResetTo::By))
+        let earliest = self.to_earliest.then_some(StartAt::Earliest);
+        let latest = self.to_latest.then_some(StartAt::Latest);
+        let position = earliest.or(latest).or(self.to_offset).or(self.to_time).or(self.by_duration);
+        self.to.or(position.map(ResetTo::At)).or(self.shift_by.map(ResetTo::By))
     }
+}
+
+fn parse_offset(text: &str) -> Result<StartAt, String> {
+    or_any_position(text, offset(text).map(StartAt::Offset))
+}
+
+fn parse_moment(text: &str) -> Result<StartAt, String> {
+    or_any_position(text, moment(text).map(StartAt::Time))
+}
+
+fn parse_age(text: &str) -> Result<StartAt, String> {
+    or_any_position(text, values::past(text).map(StartAt::Ago))
+}
+
+/// Lets the options of Kafka's tool take each spelling of a position. Only a bare number has the
+/// meaning that its option gives it.
+fn or_any_position(text: &str, parsed: Result<StartAt, String>) -> Result<StartAt, String> {
+    parsed.or_else(|problem| match text.parse() {
+        Ok(StartFrom(StartAt::Offset(_))) | Err(_) => Err(problem),
+        Ok(StartFrom(position)) => Ok(position),
+    })
 }
 
 impl ResetArgs {
@@ -141,10 +154,10 @@ impl ResetArgs {
     }
 
     fn target(&self) -> Result<ResetTarget, Failure> {
-        if let Some(to) = self.to.everywhere() {
+        if let Some(to) = self.position.everywhere() {
             return Ok(ResetTarget::Everywhere(to));
         }
-        let path = self.to.from_file.clone().unwrap_or_default();
+        let path = self.position.from_file.clone().unwrap_or_default();
         let offsets = file::read(&path)?;
         let has_line = |scope: &TopicScope| {
             offsets.keys().any(|(topic, partition)| scope.contains(topic, *partition))

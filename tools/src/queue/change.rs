@@ -54,7 +54,8 @@ struct SharedArgs {
     /// Create those of the topics that do not exist
     #[arg(long, requires = "topics")]
     create_topics: bool,
-    /// Where to start in these topics: beginning (the default), end, a time, or how long ago
+    /// Where to start in these topics: beginning (the default), end, an offset, a time, or how long
+    /// ago
     #[arg(long, value_name = "POSITION", requires = "topics")]
     from: Option<String>,
     /// Deliver a record only when all earlier records of its key are finished

@@ -2,10 +2,11 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{Admin, Offset};
+use thalweg_client::{Admin, StartAt};
 use thalweg_operations::cluster::FullDisks;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::queues::letter_topic_warnings;
+use thalweg_operations::read::KeepFrom;
 use thalweg_operations::topics::{
     self, DeletionOptions, DeletionPreview, RecordCount, TopicDeletion,
 };
@@ -42,13 +43,14 @@ pub(crate) struct DeleteRecordsArgs {
     /// The topic's name
     #[arg(add = ArgValueCandidates::new(complete::topics))]
     name: String,
-    /// The offset of the first record to keep, or "end" to delete all records
-    #[arg(long, value_name = "OFFSET", value_parser = topics::before, allow_negative_numbers = true)]
-    before: Offset,
+    /// The first record to keep: an offset, a time (2018-02-01T12:30:00Z, @milliseconds), how long
+    /// ago (30d), or end to delete all records
+    #[arg(long, value_name = "POSITION", allow_negative_numbers = true)]
+    before: KeepFrom,
     /// The partition (default: all of them)
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
     partition: Option<i32>,
-    /// Do not ask for confirmation on a terminal; needed with "end" in scripts
+    /// Do not ask for confirmation on a terminal; needed in scripts, except with an offset
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -116,9 +118,9 @@ impl DeleteRecordsArgs {
         let admin = self.connect.client()?.admin();
         topics::refuse_protected(&admin, std::slice::from_ref(&self.name)).await?;
         let mut plan =
-            topics::plan_deletion(&admin, &self.name, self.partition, self.before).await?;
-        // In a script only "end" needs a confirmation; an explicit offset is deliberate.
-        if !self.yes && (self.before == Offset::NONE || can_ask(console)) {
+            topics::plan_deletion(&admin, &self.name, self.partition, self.before.0).await?;
+        // A script needs no confirmation for an offset, which names exactly the records that go.
+        if !self.yes && (!matches!(self.before.0, StartAt::Offset(_)) || can_ask(console)) {
             let preview = DeletionPreview::of(&admin, &self.name, &plan).await?;
             self.confirm(preview.records, console)?;
             plan = preview.plan();
@@ -141,7 +143,7 @@ impl DeleteRecordsArgs {
     fn confirm(&self, records: RecordCount, console: &Console) -> Result<(), Failure> {
         let partition = self.partition.map(|it| format!("partition {it} of ")).unwrap_or_default();
         let place = format!("{partition}topic {}", self.name);
-        if self.before == Offset::NONE {
+        if self.before.0 == StartAt::Latest {
             confirm(console, &format!("everything in {place}: {records}"), "topic", &self.name)
         } else if records.is_zero() {
             Ok(())

@@ -116,7 +116,8 @@ fn describe_table(
         let mut table = Table::new(&["setting", "value", "from"]);
         for config in topic.configs {
             let source = sources.name(&config).to_owned();
-            table.row([config.key, config.value, source]);
+            let value = console.setting(&config.key, &config.value);
+            table.row([config.key, value, source]);
         }
         console.line("")?;
         console.table(&table)?;

@@ -22,7 +22,7 @@ pub use describe::{
 pub use lag::{Lag, behind};
 pub use list::{GroupOrder, GroupSummary, list, parse_state, parse_status};
 pub use offsets::{Offsets, committed, offsets};
-pub use position::{moment, offset, shift};
+pub use position::{moment, offset, reset_position, shift};
 pub use prune::{PruneFilter, Pruning, UnusedGroup};
 pub use reset::{ResetPartition, ResetPlan, ResetTarget, plan_reset};
 pub use scope::TopicScope;

@@ -1,9 +1,18 @@
 //! Parses the positions to which a group can be reset.
 
-use thalweg_client::{Offset, TimestampMs};
+use thalweg_client::{Offset, ResetTo, TimestampMs};
 
+use crate::read::StartFrom;
 use crate::timestamp;
 use crate::wording::RESET_TO_ENDS;
+
+/// Parses a position as readers take it, or a number of records with a sign.
+pub fn reset_position(text: &str) -> Result<ResetTo, String> {
+    if text.starts_with(['+', '-']) {
+        return shift(text).map(ResetTo::By);
+    }
+    text.parse().map(|StartFrom(position)| ResetTo::At(position))
+}
 
 /// Parses an offset to reset to.
 pub fn offset(text: &str) -> Result<Offset, String> {

@@ -164,6 +164,16 @@ impl Encoders {
         warnings
     }
 
+    /// A key for a person to edit, as JSON.
+    pub fn key_example(&self) -> Option<String> {
+        self.key.as_ref()?.encoder.example()
+    }
+
+    /// The same for a value.
+    pub fn value_example(&self) -> Option<String> {
+        self.value.as_ref()?.encoder.example()
+    }
+
     pub(super) const fn encodes_keys(&self) -> bool {
         self.key.is_some()
     }

@@ -195,7 +195,8 @@ impl Shape {
             }
             KeySource::Line | KeySource::Field(_) => {}
         }
-        self.encoders.apply(&mut draft, &spellings)?;
+        let applied = self.encoders.apply(&mut draft, &spellings);
+        applied.map_err(|cause| self.unfinished_json(line).unwrap_or(cause))?;
         if let Some(delay) = self.delay {
             let delay_ms = i64::try_from(delay.as_millis()).unwrap_or(i64::MAX);
             let due = wall_clock().get().saturating_add(delay_ms).to_string();
@@ -203,6 +204,12 @@ impl Shape {
             draft.headers.push((DELIVER_AT_HEADER.into(), Some(due.into_bytes().into())));
         }
         Ok(Some(draft))
+    }
+
+    /// Explains a line that a schema cannot encode because its JSON continues on the next line.
+    fn unfinished_json(&self, line: &[u8]) -> Option<String> {
+        let error = serde_json::from_slice::<&RawValue>(line).err()?;
+        json::unfinished(line, &error).filter(|_| self.is_json() || self.format == Format::Key)
     }
 
     fn spellings_of_row(&self, line: &[u8]) -> Result<Spellings, String> {

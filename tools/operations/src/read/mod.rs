@@ -28,4 +28,4 @@ pub use reader::Reader;
 pub use request::{End, IsolationName, ReadRequest, Start};
 pub use selection::Direction;
 pub use single::{Place, record};
-pub use start::{EndBefore, StartFrom};
+pub use start::{EndBefore, KeepFrom, StartFrom};

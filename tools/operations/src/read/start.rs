@@ -58,6 +58,19 @@ impl FromStr for EndBefore {
     }
 }
 
+/// The first position that a deletion of records keeps in each partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeepFrom(pub StartAt);
+
+impl FromStr for KeepFrom {
+    type Err = String;
+
+    /// Leaves out the advice for readers.
+    fn from_str(text: &str) -> Result<Self, String> {
+        text.parse().map(|StartFrom(position)| Self(position)).map_err(|_| EXPECTED.to_owned())
+    }
+}
+
 fn number(text: &str) -> Option<i64> {
     text.parse().ok().filter(|number| *number >= 0)
 }

@@ -52,6 +52,12 @@ impl RecordCount {
         self.has_gaps && self.offsets > 0
     }
 
+    /// The number for a column, such as `1,200` or `≤1,200`; `None` if a part is not known.
+    pub fn figure(self) -> Option<String> {
+        let bound = if self.is_upper_bound() { "≤" } else { "" };
+        (self.partitions_unknown == 0).then(|| format!("{bound}{}", values::grouped(self.offsets)))
+    }
+
     #[must_use]
     pub(super) const fn at_most(self) -> Self {
         Self { has_gaps: true, ..self }

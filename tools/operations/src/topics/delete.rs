@@ -9,11 +9,12 @@ use thalweg_base::config::TRASH_MS;
 use thalweg_base::timestamp;
 use thalweg_client::{
     Admin, DeleteTopic, DescribedPartition, DescribedTopic, ErrorCode, Offset, OffsetQuery,
-    TimestampMs,
+    StartAt, TimestampMs,
 };
 
 use super::count::RecordCount;
 use super::units::readable_value;
+use crate::clock::wall_clock;
 use crate::cluster::FullDisks;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
@@ -108,21 +109,37 @@ pub async fn delete(
     })
 }
 
-/// Parses the first offset to keep. `end` is `Offset::NONE`.
-pub fn before(text: &str) -> Result<Offset, String> {
-    match text {
-        "end" => Ok(Offset::NONE),
-        _ => match text.parse::<i64>() {
-            Ok(offset @ 0..) => Ok(Offset::new(offset)),
-            _ => Err("expected an offset such as 4711, or \"end\"".to_owned()),
-        },
+/// The new log start of the named partition, or of each partition. `Offset::NONE` stands for the
+/// end of a partition.
+pub async fn plan_deletion(
+    admin: &Admin,
+    topic: &str,
+    partition: Option<i32>,
+    before: StartAt,
+) -> Result<Vec<(i32, Offset)>, Failure> {
+    let query = match before {
+        StartAt::Offset(offset) => return plan_offset(admin, topic, partition, offset).await,
+        StartAt::Latest => return plan_offset(admin, topic, partition, Offset::NONE).await,
+        StartAt::Time(time) => OffsetQuery::AtOrAfter(time.max(TimestampMs::new(0))),
+        StartAt::Ago(age) => {
+            let time = wall_clock().get().saturating_sub_unsigned(values::ms(age));
+            OffsetQuery::AtOrAfter(TimestampMs::new(time.max(0)))
+        }
+        _ => OffsetQuery::Earliest,
+    };
+    let mut plan = plan_offset(admin, topic, partition, Offset::NONE).await?;
+    for (partition, start) in &mut plan {
+        // The end is looked up first, so that a record which arrives after the search stays.
+        let end = admin.list_offset(topic, *partition, OffsetQuery::Latest).await?.offset;
+        let found = admin.list_offset(topic, *partition, query).await?.offset;
+        *start = if found < Offset::ZERO { end } else { found.min(end) };
     }
+    Ok(plan)
 }
 
-/// The new log start of the named partition, or of each partition. In the second case, a partition
-/// that ends below `before` is emptied. If all end below it, the call fails, so that a mistyped
-/// offset does not delete everything. `Offset::NONE` stands for the ends, and is passed on.
-pub async fn plan_deletion(
+/// Without a named partition, a partition that ends below `before` is emptied. If all end below it,
+/// the call fails, so that a mistyped offset does not delete everything.
+async fn plan_offset(
     admin: &Admin,
     topic: &str,
     partition: Option<i32>,

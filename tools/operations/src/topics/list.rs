@@ -1,16 +1,23 @@
 //! Lists all topics, or selects some in the notation of ACLs: `orders`, `team01.*` or `*`.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::access::WILDCARD;
-use thalweg_client::{Admin, AdminError, ErrorCode, TopicId};
+use thalweg_client::{Admin, AdminError, DescribedTopic, ErrorCode, TopicId};
+use tokio::time::timeout;
 
+use super::count::RecordCount;
 use crate::access::topic_pattern;
 use crate::migration::mirror_source;
+use crate::remote::{is_tiered, remote_sizes};
 use crate::{Failure, FailureKind};
+
+/// After this time, a list goes without the sizes in the store.
+const STORE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The name and the dimensions of a topic.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -30,6 +37,30 @@ pub struct ListedTopic {
     pub internal: bool,
     /// Whether the topic is a read-only mirror of another cluster.
     pub mirror: bool,
+    #[serde(skip)]
+    pub content: TopicContent,
+}
+
+/// How much a topic holds. A figure is `None` while it is not known.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct TopicContent {
+    pub records: Option<RecordCount>,
+    /// The size of the leaders' logs.
+    pub log_bytes: Option<u64>,
+    pub is_tiered: bool,
+    pub remote_bytes: Option<u64>,
+}
+
+impl TopicContent {
+    fn of(topic: &DescribedTopic, remote_bytes: Option<u64>) -> Self {
+        let sizes = topic.partitions.iter().map(|log| u64::try_from(log.log_bytes).ok());
+        Self {
+            records: Some(RecordCount::of(topic)),
+            log_bytes: sizes.sum(),
+            is_tiered: is_tiered(topic),
+            remote_bytes,
+        }
+    }
 }
 
 /// The JSON fields for a topic's name and id: those that all commands share, and those that were
@@ -66,12 +97,30 @@ impl TopicSummary {
 
 /// The topics that the user may see, by name.
 pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Vec<ListedTopic>, Failure>> {
+    Box::pin(async move { listed(admin, &admin.describe_topics().await?, &BTreeMap::new()).await })
+}
+
+/// Like [`list`], and also asks for the sizes in the store of tiered topics.
+pub fn list_with_store(admin: &Admin) -> BoxFuture<'_, Result<Vec<ListedTopic>, Failure>> {
     Box::pin(async move {
         let described = admin.describe_topics().await?;
-        let mirrors = described.iter().filter(|topic| mirror_source(topic).is_some());
-        let mirrors: BTreeSet<_> = mirrors.map(|topic| topic.id).collect();
-        let topics = admin.list_topics().await?.into_iter().map(|topic| ListedTopic {
-            mirror: mirrors.contains(&topic.id),
+        let in_store = timeout(STORE_WAIT_MAX, remote_sizes(admin, &described)).await;
+        listed(admin, &described, &in_store.unwrap_or_default()).await
+    })
+}
+
+async fn listed(
+    admin: &Admin,
+    described: &[DescribedTopic],
+    in_store: &BTreeMap<String, u64>,
+) -> Result<Vec<ListedTopic>, Failure> {
+    let by_id: BTreeMap<_, _> = described.iter().map(|topic| (topic.id, topic)).collect();
+    let topics = admin.list_topics().await?.into_iter().map(|topic| {
+        let described = by_id.get(&topic.id);
+        let remote_bytes = in_store.get(&topic.name).copied();
+        ListedTopic {
+            mirror: described.is_some_and(|it| mirror_source(it).is_some()),
+            content: described.map(|it| TopicContent::of(it, remote_bytes)).unwrap_or_default(),
             summary: TopicSummary::new(
                 topic.name,
                 topic.id,
@@ -79,9 +128,9 @@ pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Vec<ListedTopic>, Failure>> {
                 topic.replication_factor,
             ),
             internal: topic.internal,
-        });
-        Ok(topics.collect())
-    })
+        }
+    });
+    Ok(topics.collect())
 }
 
 /// The number of topics that the user may not describe, including internal topics. A deletion

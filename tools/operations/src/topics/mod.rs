@@ -20,14 +20,17 @@ pub use alter::{Factor, TopicChange, TopicDone, alter};
 pub use count::RecordCount;
 pub use create::{TopicCreation, TopicRequest, create};
 pub use delete::{
-    DeletedRange, DeletionOptions, DeletionPreview, NewStart, TopicDeletion, before, delete,
+    DeletedRange, DeletionOptions, DeletionPreview, NewStart, TopicDeletion, delete,
     delete_records, deletion_outlook, plan_deletion, space_warnings,
 };
 pub use describe::{PartitionDescription, SettingSources, TopicDescription, TopicSetting};
 pub use health::{check_warnings, lagging, out_of_sync, placement, trouble};
 pub use key_order::{moved_keys_note, overtaking_warnings};
 pub(crate) use list::prefix_of;
-pub use list::{ListedTopic, TopicNames, TopicSummary, count_hidden, is_pattern, list, select};
+pub use list::{
+    ListedTopic, TopicContent, TopicNames, TopicSummary, count_hidden, is_pattern, list,
+    list_with_store, select,
+};
 pub use loss::{losses, losses_by_defaults};
 pub use protection::{has_protection, refuse_protected, retention_to_keep};
 pub use settings::{MINIMUM, insync_replicas_min, seconds_warnings};

@@ -19,6 +19,7 @@ mod key_index;
 mod logs;
 pub mod moves;
 mod packaging;
+mod positions;
 mod protection;
 mod records;
 mod retire;

@@ -179,3 +179,18 @@ fn pattern_selects_topics_by_their_prefix() {
     assert_eq!(line("topic delete team.* --yes --output json").good().json_lines().len(), 2);
     assert_eq!(line("topic delete * --yes").good().stdout, "deleted topic teams\n");
 }
+
+#[test]
+fn list_has_records_and_sizes_after_the_released_columns() {
+    let (_folder, broker) = broker();
+    broker.run(&["topic", "create", "events", "--partitions", "2"]).good();
+    broker.run(&["topic", "create", "users", "-c", "cleanup.policy=compact"]).good();
+    for topic in ["events", "users"] {
+        broker.run_with(&["produce", topic, "--key", "k"], b"a\nb\nc\n").good();
+    }
+    let table = broker.run(&["topic", "list"]).good().stdout;
+    let rows: Vec<Vec<_>> = table.lines().map(|row| row.split_whitespace().collect()).collect();
+    assert_eq!(rows[0], ["TOPIC", "PARTITIONS", "REPLICAS", "ID", "RECORDS", "SIZE"]);
+    assert_eq!([rows[1][4], rows[2][4]], ["3", "≤3"], "{table}");
+    assert!(rows[1][5].parse::<u32>().unwrap() > 3 && rows[1][6] == "B", "{table}");
+}

@@ -9,6 +9,7 @@ mod import;
 mod neighbours;
 mod readable;
 mod records;
+mod terminal;
 mod validation;
 
 use std::path::PathBuf;

@@ -5,6 +5,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use schemars::JsonSchema;
 use serde::Deserialize;
+use thalweg_operations::read::KeepFrom;
 use thalweg_operations::remote::Tiers;
 use thalweg_operations::topics::{
     self, DeletionOptions, ListedTopic, NewStart, SettingSources, TopicChange, TopicCreation,
@@ -92,8 +93,8 @@ async fn delete(
 
 #[derive(Deserialize, JsonSchema)]
 struct OldRecords {
-    /// The offset of the first record to keep, or `end` to delete all records.
-    #[schemars(pattern(r"^(end|[0-9]+)$"))]
+    /// The first record to keep: an offset, a time, how long ago (`30d`), or `end` to delete all
+    /// records.
     before: String,
     /// By default all partitions.
     #[schemars(with = "Option<i32>", range(min = 0))]
@@ -105,7 +106,7 @@ async fn delete_records(
     Path(topic): Path<String>,
     Query(old): Query<OldRecords>,
 ) -> Result<Response, HttpError> {
-    let before = parsed("before", &old.before, topics::before)?;
+    let KeepFrom(before) = parsed("before", &old.before, str::parse::<KeepFrom>)?;
     // Read as text, because an empty number would count as missing, and thus select all partitions.
     let partition =
         old.partition.map(|text| parsed("partition", &text, values::whole)).transpose()?;
