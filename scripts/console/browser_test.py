@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Uses the console of three brokers in Chromium: without a login, and with TLS and a login.
 
-Then checks the layout of each page of the demo.
+Then checks the layout and the accessibility of each page of the demo.
 
 Any script error, violation of the content security policy or unexpected status fails the test.
 THALWEG names the program. A failure leaves a picture of the page in target/browser-test.
@@ -17,6 +17,7 @@ import administration
 import checks
 from browser import Browser, Failure, chromium
 from cluster import cluster
+from forms import FORM_CHECKS
 from layout import DEMO_CHECKS
 from provider import log_in_at_a_provider
 from proxy import work_below_the_path_of_a_proxy
@@ -32,6 +33,7 @@ SHORT: list[Step] = [
     checks.log_in,
     *RECORD_TASKS,
     *FIVE_TASKS,
+    *FORM_CHECKS,
     checks.markup_stays_text,
     work_below_the_path_of_a_proxy,
 ]

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+from accessibility import barriers
 from browser import FOREIGN_HOST
 from cluster import BROKER_OPTIONS, Server
 from layout import faults
@@ -28,6 +29,7 @@ def log_in(scene: Scene) -> None:
     with scene.refused(401):
         submit_login(scene, "admin", "wrong")
         scene.browser.see("#login-error")
+    expect("the barriers", barriers(scene.browser), [])
     submit_login(scene, "admin", scene.cluster.admin_password())
     expect("the page after the login", scene.browser.path(), "/topics/orders")
     expect("the cookies that scripts see", scene.browser.evaluate("() => document.cookie"), "")
@@ -198,7 +200,7 @@ def pages_fit_three_widths(scene: Scene) -> None:
     forms = ["/topics/orders/add-partitions", "/topics/orders/delete-records?before=1", "/new-user"]
     for path in [*lists, *topic, *group, *forms, "/brokers/1"]:
         scene.open(path)
-        expect("the garbled text", faults(scene.browser), [])
+        expect("the faults", faults(scene.browser) + barriers(scene.browser), [])
 
 
 class EmptyPage(BaseHTTPRequestHandler):
@@ -259,4 +261,7 @@ def open_page_notices_a_killed_broker(scene: Scene) -> None:
     see_that_the_cluster_is_healthy(scene)
     scene.cluster.brokers[2].process.kill()
     scene.browser.see("#verdict:not([data-tone=good])")
+    scene.browser.see("#problems > .notice:first-child [data-code=broker-down]")
+    scene.browser.see("#effects summary")
+    expect("the faults", faults(scene.browser) + barriers(scene.browser), [])
     find_a_record_and_its_readers(scene)

@@ -1,10 +1,14 @@
-"""Opens each page of `thalweg demo --console` at three widths, and looks for garbled text."""
+"""Opens each page of `thalweg demo --console` at three widths, and looks for garbled text.
+
+axe-core checks the same pages for barriers.
+"""
 
 import re
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
 
+from accessibility import barriers
 from browser import Browser, Failure, wait_for
 from scene import Scene, expect
 
@@ -88,19 +92,25 @@ def rates_of_the_overview_agree(scene: Scene) -> None:
     expect("the rate of all topics in the chart", legend, figure)
 
 
-def every_page_fits_three_widths(scene: Scene) -> None:
+def every_page_fits_and_is_accessible(scene: Scene) -> None:
     scene.browser.open(FAULTY_PAGE)
     noticed = " ".join(faults(scene.browser))
     for fault in ("too wide", '"clipped" is cut off', '"upper" overlaps "lower"'):
         expect(f"the check notices: {fault}", fault in noticed, True)
+    noticed = " ".join(barriers(scene.browser))
+    expect("axe-core notices a page without a title", "document-title" in noticed, True)
     found = []
     paths = []
     for path in open_each_page(scene, ["/", *BEHIND_FORMS]):
         paths.append(path)
-        found += faults(scene.browser)
+        found += faults(scene.browser) + barriers(scene.browser)
+    with scene.refused(404):
+        scene.open("/topics/missing")
+    found += barriers(scene.browser)
     if found:
-        raise Failure("\n  ".join(["text is garbled", *found]))
+        raise Failure("\n  ".join(["pages have faults", *found]))
     expected = {"/queues", "/groups/notifications/letters", "/brokers/1", "/new-schema"}
+    expected |= {"/brokers", "/new-queue"}
     expect("the pages that no link reaches", expected - {it.split("?")[0] for it in paths}, set())
 
 
@@ -112,6 +122,6 @@ def warnings_of_disks_fit_three_widths(scene: Scene) -> None:
 DEMO_CHECKS = [
     wait_for_content,
     rates_of_the_overview_agree,
-    every_page_fits_three_widths,
+    every_page_fits_and_is_accessible,
     warnings_of_disks_fit_three_widths,
 ]

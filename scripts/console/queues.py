@@ -1,5 +1,6 @@
 """The daily work on a queue, performed with clicks, and checked with real workers."""
 
+from accessibility import barriers
 from layout import faults
 from scene import Scene, expect
 
@@ -104,4 +105,4 @@ def work(scene: Scene, count: int) -> list[str]:
 
 
 def check_the_layout(scene: Scene) -> None:
-    expect("the garbled text", faults(scene.browser), [])
+    expect("the faults", faults(scene.browser) + barriers(scene.browser), [])

@@ -1,5 +1,7 @@
 """The daily work with records: pages, columns, comparisons, downloads, and dead letters."""
 
+from accessibility import barriers
+from layout import faults
 from scene import ORDERS, Scene, expect
 
 # Fetches the file of a download's link or button, and returns its lines.
@@ -59,7 +61,23 @@ def publish_selected_records_to_another_topic(scene: Scene) -> None:
     scene.cluster.run("topic", "delete", "retries", "--yes")
 
 
+def open_records_in_place(scene: Scene) -> None:
+    browser = scene.browser
+    scene.open("/topics/orders?partition=0&from=0")
+    first = scene.cluster.json("consume", "orders", "--partition", "0", "--count", "1")[0]
+    browser.click("#records tbody tr:first-child .value")
+    browser.see("#records tr:first-child + .details .json", first["key"])
+    expect("the page", browser.path(), "/topics/orders?partition=0&from=0")
+    expect("the faults", faults(browser) + barriers(browser), [])
+    browser.click("#records tbody tr:first-child .open-record")
+    expect("the open records", browser.texts("#records .details"), [])
+    browser.press("j")
+    browser.press("o")
+    browser.see("#records tr[data-offset='1'] + .details .json")
+
+
 RECORD_TASKS = [
+    open_records_in_place,
     list_records_page_by_page,
     compare_fields_and_download_the_hits,
     publish_selected_records_to_another_topic,

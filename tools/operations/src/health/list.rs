@@ -59,12 +59,16 @@ impl Health {
         }
     }
 
-    /// The text of each problem and then of each warning, with the remedy on a second line.
-    /// Missing brokers come first, because they cause other problems.
-    pub fn texts(&self) -> impl Iterator<Item = String> {
+    /// The problems for people: missing brokers first, and last those that other problems cause.
+    pub fn causes_first(&self) -> Vec<&ShownProblem> {
         let mut problems: Vec<_> = self.problems.iter().collect();
-        problems.sort_by_key(|problem| !problem.is_missing_broker());
-        let problems = problems.into_iter().map(|problem| format!("problem: {problem}"));
+        problems.sort_by_key(|problem| (!problem.is_missing_broker(), problem.is_effect()));
+        problems
+    }
+
+    /// The text of each problem and then of each warning, with the remedy on a second line.
+    pub fn texts(&self) -> impl Iterator<Item = String> {
+        let problems = self.causes_first().into_iter().map(|problem| format!("problem: {problem}"));
         problems.chain(self.warnings.iter().map(|warning| format!("warning: {warning}")))
     }
 
@@ -91,7 +95,21 @@ impl ShownProblem {
         self.code == kind.code()
     }
 
-    fn is_missing_broker(&self) -> bool {
+    /// Whether the problem is a state of partitions, whose cause lies in a broker or a disk.
+    fn is_effect(&self) -> bool {
+        use ProblemKind::{
+            BelowMinIsr, NoLeader, RegistryNotLoaded, ShardNotLoaded, UnderReplicated,
+        };
+        let effects = [NoLeader, BelowMinIsr, UnderReplicated, ShardNotLoaded, RegistryNotLoaded];
+        effects.into_iter().any(|kind| self.is(kind))
+    }
+
+    /// Whether copies or voters are missing, while clients notice nothing.
+    pub fn is_lost_redundancy(&self) -> bool {
+        self.is(ProblemKind::UnderReplicated) || self.is(ProblemKind::VotersMissing)
+    }
+
+    pub fn is_missing_broker(&self) -> bool {
         self.is(ProblemKind::BrokerDown)
             || self.is(ProblemKind::BrokerSilent)
             || self.is(ProblemKind::BrokerStopping)
@@ -121,6 +139,13 @@ impl fmt::Display for ShownProblem {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn failed_disk_comes_before_its_effects() {
+        let kinds = [ProblemKind::NoLeader, ProblemKind::DirectoryOffline];
+        let health = Health::from_iter(kinds.map(|kind| Problem::new(kind, "")));
+        assert!(health.causes_first()[0].is(ProblemKind::DirectoryOffline));
+    }
 
     #[test]
     fn missing_broker_is_printed_before_its_effects() {

@@ -80,8 +80,7 @@ impl QueueFindings {
         let mut remarks = Vec::new();
         if self.dead_jobs > 0 {
             remarks.push(format!(
-                "{}: rejected, skipped or out of attempts. `thalweg queue redrive` runs those again that have a dead letter. \
-                 A job whose original is gone stays counted, even after its copy is published.",
+                "{}: rejected, skipped or out of attempts. `thalweg queue redrive` runs those again that have a dead letter.",
                 count(self.dead_jobs, "dead job")
             ));
         }

@@ -31,9 +31,11 @@ const ASSETS: &[(&str, &str, &str)] = &[
     ("charts.js", SCRIPT, include_str!("assets/charts.js")),
     ("console.js", SCRIPT, include_str!("assets/console.js")),
     ("controls.js", SCRIPT, include_str!("assets/controls.js")),
+    ("details.js", SCRIPT, include_str!("assets/details.js")),
     ("jump.js", SCRIPT, include_str!("assets/jump.js")),
     ("keys.js", SCRIPT, include_str!("assets/keys.js")),
     ("live.js", SCRIPT, include_str!("assets/live.js")),
+    ("previews.js", SCRIPT, include_str!("assets/previews.js")),
     ("records.js", SCRIPT, include_str!("assets/records.js")),
     ("theme.js", SCRIPT, include_str!("assets/theme.js")),
 ];

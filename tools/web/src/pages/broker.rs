@@ -1,4 +1,4 @@
-//! The page `/brokers/N`: the state, the disks and the settings of one broker.
+//! The pages `/brokers` and `/brokers/N`: all brokers, and the disks and the settings of each.
 
 use axum::response::Response;
 use maud::{Markup, html};
@@ -8,14 +8,36 @@ use thalweg_operations::values::{self, grouped};
 
 use super::command_line::CommandLine;
 use super::snapshot::Snapshot;
-use super::ui::{self, Figure, Page, Section, SettingRow, Tone};
+use super::ui::{self, Figure, Page, Section, SettingRow, Tone, links};
 use super::viewer::Viewer;
 use crate::error::HttpError;
 use crate::extract::Path;
 use crate::route::Route;
 
+/// The share of a disk above which its bar warns.
+const DISK_WARNING_PERCENT: u64 = 90;
+
 pub(super) fn routes() -> Vec<Route> {
-    vec![Route::get("/brokers/{broker}", page)]
+    vec![Route::get("/brokers", list), Route::get("/brokers/{broker}", page)]
+}
+
+async fn list(viewer: Viewer) -> Response {
+    let snapshot = &viewer.snapshot;
+    let count = snapshot.brokers().count();
+    let problems = snapshot.problems().filter(|(_, problem)| problem.broker.is_some());
+    let body = html! {
+        div #list .stack data-live {
+            @if let Some(reason) = snapshot.silence.as_ref().or(snapshot.refusal.as_ref()) {
+                (ui::notice(Tone::Unknown, &ui::prose(reason)))
+            } @else {
+                @for (tone, problem) in problems { (ui::problem(tone, problem)) }
+            }
+            @if count > 0 { (table(&viewer)) }
+        }
+        (CommandLine::without_name("cluster status").markup(&viewer))
+    };
+    let summary = html! { @if count > 0 { span.dim { (values::count(count, "broker")) } } };
+    viewer.page(Page::new(Section::Brokers, "Brokers").summary(summary), &body)
 }
 
 /// The state of a broker as a badge.
@@ -33,7 +55,7 @@ pub(super) fn state(snapshot: &Snapshot, it: &Broker) -> Markup {
 }
 
 async fn page(viewer: Viewer, Path(id): Path<i32>) -> Result<Response, HttpError> {
-    let head = Page::new(Section::Overview, &format!("Broker {id}")).crumb("Overview", "/");
+    let head = Page::new(Section::Brokers, &format!("Broker {id}")).crumb("Brokers", "/brokers");
     let head = head.summary(summary(&viewer.snapshot, id));
     if viewer.is_refresh {
         // Only the head is live.
@@ -120,5 +142,48 @@ fn row(setting: &ShownSetting) -> SettingRow<'_> {
         source: &setting.source,
         doc: &setting.doc,
         is_changed: !setting.is_default(),
+    }
+}
+
+pub(super) fn table(viewer: &Viewer) -> Markup {
+    html! {
+        div.scroll { table #brokers {
+            thead { tr {
+                th { "Broker" } th { "State" } th.grow.wide { "Address" } th.num.wide { "Leaders" }
+                th.num.spare { "Replicas" } th.num.wide { "Connections" } th.num.wide { "Records/s" }
+                th.num { "Disk" }
+            } }
+            tbody { @for it in viewer.snapshot.brokers() { (table_row(&viewer.snapshot, it)) } }
+        } }
+    }
+}
+
+fn table_row(snapshot: &Snapshot, it: &Broker) -> Markup {
+    let used = it.total_bytes.saturating_sub(it.free_bytes);
+    let is_nearly_full = used > it.total_bytes / 100 * DISK_WARNING_PERCENT;
+    let connections = i64::from(it.native_connections) + i64::from(it.kafka_connections);
+    let writes = snapshot.figures.user_writes(|partition| partition.leader == it.broker);
+    html! {
+        tr data-broker=(it.broker) {
+            td {
+                a href=(links::broker(it.broker)) { b { (it.broker) } }
+                @if it.broker == snapshot.figures.controller { " " span.tag { "controller" } }
+            }
+            td title=[it.trouble.as_ref()] { (state(snapshot, it)) }
+            td.grow.wide.dim { span.mono { (ui::name(&it.address)) } " " span.tag { (ui::name(&it.version)) } }
+            td.num.wide { (grouped(it.leaders)) }
+            td.num.spare { (grouped(it.replicas)) }
+            td.num.wide { (ui::number((!it.is_gone).then_some(connections))) }
+            td.num.wide { (ui::rate(writes.records)) }
+            td.num title={ (values::size(used)) " used of " (values::size(it.total_bytes)) } {
+                @if it.total_bytes == 0 {
+                    (ui::number(None))
+                } @else {
+                    @if is_nearly_full { (ui::badge(Tone::Warn, "nearly full")) " " }
+                    (values::size(it.free_bytes)) " free "
+                    (ui::meter(used, it.total_bytes, if is_nearly_full { Tone::Warn } else { Tone::Plain }))
+                }
+            }
+        }
     }
 }

@@ -69,6 +69,22 @@ pub(super) fn error(error: Option<&HttpError>) -> Markup {
     }
 }
 
+/// The result of the form with this id, for the values that the page has in its fields. The script
+/// withdraws it, with its buttons, while a field has another value.
+pub(super) fn result_of(form: &str, result: &Markup) -> Markup {
+    html! { fieldset.stack data-preview-of=(form) { (result) } }
+}
+
+/// The section with such a result, which the user is about to confirm.
+pub(super) fn preview(form: &str, preview: &Markup) -> Markup {
+    let outdated = html! { "The fields have changed. Choose " b { "Preview" } " again." };
+    let body = html! {
+        (result_of(form, preview))
+        div.outdated role="status" hidden { (ui::notice(Tone::Plain, &outdated)) }
+    };
+    ui::section("Preview", &html! {}, &body)
+}
+
 /// Gives the page of a refused form the status of the refusal.
 pub(super) fn with_status(mut page: Response, error: Option<&HttpError>) -> Response {
     if let Some(error) = error {

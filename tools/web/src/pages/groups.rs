@@ -11,7 +11,7 @@ use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::values::{count, grouped};
 
 use super::command_line::CommandLine;
-use super::ui::{self, Listing, Page, Paging, Section, Tone, links};
+use super::ui::{self, Icon, Listing, Page, Paging, Section, Tone, links};
 use super::viewer::Viewer;
 use super::{form, group};
 use crate::error::HttpError;
@@ -153,7 +153,15 @@ fn page(viewer: &Viewer, query: &Parameters, list: &List) -> Result<Response, Ht
             (count(groups.iter().map(|it| it.members.len()).sum::<usize>(), "member"))
         }
     };
-    Ok(viewer.page(Page::new(list.section, list.title).summary(summary), &body))
+    let mut page = Page::new(list.section, list.title).summary(summary);
+    if list.section == Section::Queues && viewer.may_change {
+        page = page.actions(html! {
+            a #new-queue .button.primary href="/new-queue" data-key="n" data-key-help="Create a queue" {
+                (ui::icon(Icon::Plus)) "New queue"
+            }
+        });
+    }
+    Ok(viewer.page(page, &body))
 }
 
 fn statuses(selected: Option<Status>) -> Markup {
@@ -192,7 +200,7 @@ fn queue_table(viewer: &Viewer, listing: &Listing<'_>, queues: &[&Diagnosed]) ->
                 th { (heading("Status", Sort::Trouble)) }
                 th.num.wide { (heading("Members", Sort::Members)) }
                 th.num.wide { (heading("Finished/s", Sort::Read)) }
-                th.spare {}
+                td.spare {}
                 th.num.wide { (heading("Lag", Sort::Lag)) }
                 th.num.wide { "Dead jobs" }
                 th.num { (heading("Behind", Sort::Behind)) }
@@ -225,7 +233,7 @@ fn group_table(viewer: &Viewer, listing: &Listing<'_>, groups: &[&Diagnosed]) ->
                 th.spare { "Topics" }
                 th.num.wide { (heading("Members", Sort::Members)) }
                 th.num.wide { (heading("Read/s", Sort::Read)) }
-                th.spare {}
+                td.spare {}
                 th.num.wide { (heading("Lag", Sort::Lag)) }
                 th.num { (heading("Behind", Sort::Behind)) }
             } }

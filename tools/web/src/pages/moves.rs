@@ -3,7 +3,7 @@
 use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
-use thalweg_client::DescribedMove;
+use thalweg_client::{DescribedMove, Moves};
 use thalweg_operations::{cluster, values};
 
 use super::command_line::CommandLine;
@@ -28,12 +28,9 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
         // The sample does not say why it lacks the moves.
         None => cluster::moves(&viewer.client.admin()).await?,
     };
-    let balancer = cluster::balancer_summary(&moves).unwrap_or_else(|| {
-        "Moves need a higher metadata version; see `thalweg cluster upgrade --help`.".to_owned()
-    });
     let balancer = html! {
         div.stack {
-            p { (ui::prose(&balancer)) }
+            (activity(&moves))
             @for drain in &moves.drains {
                 (ui::notice(Tone::Plain, &ui::prose(&cluster::describe_drain(drain))))
             }
@@ -56,6 +53,20 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
         (CommandLine::without_name("cluster moves").markup(&viewer))
     };
     Ok(viewer.page(Page::new(Section::Moves, "Moves"), &body))
+}
+
+fn activity(moves: &Moves) -> Markup {
+    let Some(balance) = &moves.balance else {
+        let advice = "Moves need a higher metadata version; see `thalweg cluster upgrade --help`.";
+        return html! { p { (ui::prose(advice)) } };
+    };
+    html! {
+        p #balancer {
+            @if let Some(state) = &moves.balancer { (ui::prose(&ui::capitalised(&state.activity))) ". " }
+            @else { "Its activity is not known, because the controller does not answer. " }
+            span.dim { "The cluster's setting " code { "balance" } " is " code { (balance) } "." }
+        }
+    }
 }
 
 fn table(moves: &[DescribedMove], page: Option<usize>) -> Markup {

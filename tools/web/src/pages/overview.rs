@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 
 use axum::response::Response;
 use maud::{Markup, html};
-use thalweg_operations::monitor::{Broker, Diagnosed, Metric, Topic};
+use thalweg_operations::monitor::{Diagnosed, Metric, Topic};
 use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::values::{self, grouped};
 
@@ -23,9 +23,6 @@ const ROWS_MAX: usize = 6;
 
 /// The number of lines in a chart.
 const LINES_MAX: usize = 4;
-
-/// The share of a disk above which its bar warns.
-const DISK_WARNING_PERCENT: u64 = 90;
 
 pub(super) fn routes() -> Vec<Route> {
     vec![Route::get("/", page)]
@@ -51,7 +48,7 @@ async fn page(viewer: Viewer) -> Response {
                     (ui::section("Groups by trouble", &all("/groups", "All groups"), &slowest(&viewer, &groups)))
                 }
                 @if snapshot.brokers().next().is_some() {
-                    (ui::section("Brokers", &html! { "Cluster " (snapshot.figures.cluster) }, &brokers(&viewer)))
+                    (ui::section("Brokers", &html! { "Cluster " (snapshot.figures.cluster) }, &broker::table(&viewer)))
                 }
                 @if !all_topics.is_empty() {
                     (ui::section("Partitions", &internal(&all_topics), &ui::strip(&all_topics)))
@@ -99,11 +96,20 @@ fn verdict(snapshot: &Snapshot) -> Markup {
 
 fn problems(snapshot: &Snapshot) -> Markup {
     let headline = snapshot.health.as_ref().and_then(|health| health.headline.as_ref());
+    let lacks_broker = snapshot.problems().any(|(_, problem)| problem.is_missing_broker());
+    let (effects, shown): (Vec<_>, Vec<_>) =
+        snapshot.problems().partition(|(_, problem)| lacks_broker && problem.is_lost_redundancy());
     html! {
         div #problems {
             @if snapshot.silence.is_none() {
                 @if let Some(text) = headline { (ui::notice(Tone::Bad, &ui::prose(text))) }
-                @for (tone, problem) in snapshot.problems() { (ui::problem(tone, problem)) }
+                @for (tone, problem) in shown { (ui::problem(tone, problem)) }
+                @if !effects.is_empty() {
+                    details #effects {
+                        summary { (values::count(effects.len(), "usual effect")) " of a missing broker" }
+                        @for (tone, problem) in effects { (ui::problem(tone, problem)) }
+                    }
+                }
                 @for text in &snapshot.groups_unknown { (ui::notice(Tone::Unknown, &ui::prose(text))) }
             }
         }
@@ -162,7 +168,7 @@ fn busiest(viewer: &Viewer, topics: &[&Topic]) -> Markup {
     }
     html! {
         div.scroll { table #topics {
-            thead { tr { th.grow { "Topic" } th {} th.num { "Records/s" } th.num.wide { "Size" } } }
+            thead { tr { th.grow { "Topic" } td {} th.num { "Records/s" } th.num.wide { "Size" } } }
             tbody { @for it in topics.iter().take(ROWS_MAX) {
                 tr {
                     td.grow { a href=(links::topic(&it.topic)) { (ui::name(&it.topic)) } (ui::topic_marks(it)) }
@@ -191,7 +197,7 @@ fn slowest(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
     }
     html! {
         div.scroll { table #groups {
-            thead { tr { th.grow { "Group" } th { "Status" } th.spare {} th.num { "Behind" } } }
+            thead { tr { th.grow { "Group" } th { "Status" } td.spare {} th.num { "Behind" } } }
             tbody { @for it in groups.iter().take(ROWS_MAX) {
                 tr {
                     td.grow { a href=(links::group(&it.group)) { (ui::name(&it.group)) } }
@@ -201,48 +207,5 @@ fn slowest(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
                 }
             } }
         } }
-    }
-}
-
-fn brokers(viewer: &Viewer) -> Markup {
-    html! {
-        div.scroll { table #brokers {
-            thead { tr {
-                th { "Broker" } th { "State" } th.grow.wide { "Address" } th.num.wide { "Leaders" }
-                th.num.spare { "Replicas" } th.num.wide { "Connections" } th.num.wide { "Records/s" }
-                th.num { "Disk" }
-            } }
-            tbody { @for it in viewer.snapshot.brokers() { (broker_row(&viewer.snapshot, it)) } }
-        } }
-    }
-}
-
-fn broker_row(snapshot: &Snapshot, it: &Broker) -> Markup {
-    let used = it.total_bytes.saturating_sub(it.free_bytes);
-    let is_nearly_full = used > it.total_bytes / 100 * DISK_WARNING_PERCENT;
-    let connections = i64::from(it.native_connections) + i64::from(it.kafka_connections);
-    let writes = snapshot.figures.user_writes(|partition| partition.leader == it.broker);
-    html! {
-        tr data-broker=(it.broker) {
-            td {
-                a href=(links::broker(it.broker)) { b { (it.broker) } }
-                @if it.broker == snapshot.figures.controller { " " span.tag { "controller" } }
-            }
-            td title=[it.trouble.as_ref()] { (broker::state(snapshot, it)) }
-            td.grow.wide.dim { span.mono { (ui::name(&it.address)) } " " span.tag { (ui::name(&it.version)) } }
-            td.num.wide { (grouped(it.leaders)) }
-            td.num.spare { (grouped(it.replicas)) }
-            td.num.wide { (ui::number((!it.is_gone).then_some(connections))) }
-            td.num.wide { (ui::rate(writes.records)) }
-            td.num title={ (values::size(used)) " used of " (values::size(it.total_bytes)) } {
-                @if it.total_bytes == 0 {
-                    (ui::number(None))
-                } @else {
-                    @if is_nearly_full { (ui::badge(Tone::Warn, "nearly full")) " " }
-                    (values::size(it.free_bytes)) " free "
-                    (ui::meter(used, it.total_bytes, if is_nearly_full { Tone::Warn } else { Tone::Plain }))
-                }
-            }
-        }
     }
 }

@@ -33,9 +33,9 @@ impl Snapshot {
         self.figures.brokers.iter().filter(|it| it.state != "gone")
     }
 
-    /// The entries of the list of problems, the problems before the warnings.
+    /// The entries of the list of problems, the problems before the warnings, and causes first.
     pub(super) fn problems(&self) -> impl Iterator<Item = (Tone, &ShownProblem)> {
-        let problems = self.health.iter().flat_map(|health| &health.problems);
+        let problems = self.health.iter().flat_map(|health| health.causes_first());
         let warnings = self.health.iter().flat_map(|health| &health.warnings);
         problems.map(|it| (Tone::Bad, it)).chain(warnings.map(|it| (Tone::Warn, it)))
     }

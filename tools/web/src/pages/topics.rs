@@ -132,7 +132,7 @@ fn table(viewer: &Viewer, listing: &Listing<'_>, topics: &[&Topic]) -> Markup {
                 th.grow { (heading("Topic", Sort::Name)) }
                 th { "Health" }
                 th.num.wide { (heading("Partitions", Sort::Partitions)) }
-                th.spare {}
+                td.spare {}
                 th.num { (heading("Records/s", Sort::Rate)) }
                 th.num.wide { (heading("Throughput", Sort::Bytes)) }
                 th.num.wide { (heading("Records", Sort::Records)) }

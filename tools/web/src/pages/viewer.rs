@@ -76,6 +76,7 @@ impl Viewer {
                 (Section::Topics, figures.topics.iter().filter(|it| !it.internal).count()),
                 (Section::Groups, figures.groups.len()),
                 (Section::Queues, figures.groups.iter().filter(|it| it.queue.is_some()).count()),
+                (Section::Brokers, self.snapshot.brokers().count()),
                 (Section::Moves, figures.moves.as_ref().map_or(0, |it| it.moves.len())),
             ],
             health: self.snapshot.refusal.is_none().then_some((tone, word)),

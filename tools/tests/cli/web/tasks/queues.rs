@@ -287,3 +287,17 @@ fn released_client_sees_a_queue_as_a_consumer_group() {
     assert_eq!((group.error, group.kind, group.members.len()), (None, GroupKind::Consumer, 1));
     assert_eq!(group.offsets[0].partitions[0].lag_records, 2);
 }
+
+#[test]
+fn form_creates_a_queue_or_shows_the_command_for_it() {
+    let (_folder, broker, http) = super::started();
+    let fields =
+        [("name", "packers"), ("topics", "events, extra"), ("lock", "2min"), ("ordered", "on")];
+    http.form("/new-queue", &fields).failed(404, &["extra"]);
+    let fields = [&fields[..], &[("create_topics", "on")]].concat();
+    let shown = http.form("/new-queue/command", &fields).good().text();
+    assert_eq!(http.form("/new-queue", &fields).status, 303);
+    let described = || line(&broker, "queue describe packers").good().stdout;
+    assert!(["lock 2min", "share.ordering", "extra"].iter().all(|part| described().contains(part)));
+    super::run_shown(&broker, &shown).failed(1, &["queue packers exists already"]);
+}

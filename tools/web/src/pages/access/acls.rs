@@ -221,7 +221,7 @@ pub(super) fn table(
         div.scroll { table #acls {
             thead { tr {
                 th { "User" } th { "Permission" } th { "Operation" } th { "Resource" }
-                th.grow { "Name" } th { "Host" } th {}
+                th.grow { "Name" } th { "Host" } td {}
             } }
             tbody { @for acl in paging.slice(acls) {
                 @let is_denial = acl.permission == Permission::Deny.name();

@@ -170,7 +170,7 @@ fn table(viewer: &Viewer, quotas: &[Quota], page: Option<usize>) -> Markup {
     let paging = Paging::new(page, quotas.len());
     html! {
         div.scroll { table #quotas {
-            thead { tr { th { "User" } th { "Client id" } th.grow { "Limit" } th {} } }
+            thead { tr { th { "User" } th { "Client id" } th.grow { "Limit" } td {} } }
             tbody { @for quota in paging.slice(quotas) {
                 @let shown = ShownQuota::from(quota);
                 @let (user, client_id) = (shown.user.unwrap_or_default(), shown.client_id.unwrap_or_default());

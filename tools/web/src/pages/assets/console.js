@@ -5,4 +5,5 @@ import "./controls.js";
 import "./jump.js";
 import "./keys.js";
 import "./live.js";
+import "./previews.js";
 import "./records.js";

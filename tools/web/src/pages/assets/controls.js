@@ -1,5 +1,6 @@
 // Buttons, dialogs, filters, confirmations and rows that are links.
 
+import { toggleRecord } from "./details.js";
 import { refresh } from "./live.js";
 
 const FILTER_DELAY_MS = 120;
@@ -39,12 +40,27 @@ async function copy(button) {
   setTimeout(() => button.classList.remove("copied"), COPIED_MS);
 }
 
-/** A click anywhere in a row opens its first link, unless the click has selected text. @param {Element} target @param {MouseEvent} event */
+/**
+ * A click anywhere in a row opens its record in place, or else its first link, unless the click has selected text.
+ * @param {Element} target @param {MouseEvent} event
+ */
 function openRow(target, event) {
-  const link = target.closest("tbody tr")?.querySelector("a");
-  if (!link || target.closest("a, button, input, select, label, summary") || !getSelection()?.isCollapsed) return;
+  const row = target.closest("tr");
+  const link = row?.closest("tbody") && row.querySelector("a");
+  if (!row || !link || target.closest("a, button:not(.open-record), input, select, label, summary, tr.details")) return;
+  if (!getSelection()?.isCollapsed && !target.closest("button")) return;
   if (event.ctrlKey || event.metaKey) open(link.href);
+  else if (row.querySelector(".open-record")) void toggleRecord(row);
   else link.click();
+}
+
+/** Fills a field with the example that it shows as its placeholder. @param {string} id */
+function insertExample(id) {
+  const field = document.getElementById(id);
+  if (!(field instanceof HTMLInputElement || field instanceof HTMLTextAreaElement)) return;
+  field.value = field.placeholder;
+  field.focus();
+  field.dispatchEvent(new Event("input", { bubbles: true }));
 }
 
 document.addEventListener("click", (event) => {
@@ -55,6 +71,7 @@ document.addEventListener("click", (event) => {
   if (target instanceof HTMLDialogElement || button?.hasAttribute("data-close")) target.closest("dialog")?.close();
   else if (button?.dataset.open) openDialog(button.dataset.open);
   else if (button?.hasAttribute("data-copy")) void copy(button);
+  else if (button?.dataset.exampleFor) insertExample(button.dataset.exampleFor);
   else if (button?.id === "theme") switchTheme();
   else openRow(target, event);
 });

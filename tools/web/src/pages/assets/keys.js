@@ -1,12 +1,14 @@
 // The keyboard. An element with `data-key` is clicked or focused by that key, and `data-key-help` describes it.
 
 import { openDialog } from "./controls.js";
+import { toggleRecord } from "./details.js";
 
 const GENERAL_KEYS = [
   ["Ctrl K", "Jump to a topic or group"],
   ["j", "Next row"],
   ["k", "Previous row"],
   ["Enter", "Open the row"],
+  ["o", "Open the row's record in place"],
   ["?", "List the keys"],
 ];
 
@@ -20,9 +22,14 @@ function keyed() {
 
 /** Moves the focus to the link of a neighbouring row. @param {number} step */
 function moveRow(step) {
-  const links = [...document.querySelectorAll("main tbody tr")].flatMap((row) => row.querySelector("a") ?? []);
+  const links = [...document.querySelectorAll("main tbody tr:not(.details, .details *)")].flatMap((row) => row.querySelector("a") ?? []);
   const current = links.findIndex((link) => link.closest("tr")?.contains(document.activeElement));
   links[Math.max(0, Math.min(current + step, links.length - 1))]?.focus();
+}
+
+function toggleFocusedRecord() {
+  const row = document.activeElement?.closest("tr");
+  if (row) void toggleRecord(row);
 }
 
 /** Returns whether the key has a function. @param {string} key */
@@ -31,6 +38,7 @@ function press(key) {
   if (element?.matches(FIELDS)) element.focus();
   else if (element) element.click();
   else if (key === "j" || key === "k") moveRow(key === "j" ? 1 : -1);
+  else if (key === "o") toggleFocusedRecord();
   else if (key === "?") openDialog("keys");
   else return false;
   return true;

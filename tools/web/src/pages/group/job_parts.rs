@@ -33,11 +33,7 @@ pub(super) fn time(time: TimestampMs) -> String {
 
 /// Turns a message of the command line into a sentence.
 pub(super) fn sentence(message: &str) -> String {
-    let mut sentence = wording::for_http(format!("{message}."));
-    if let Some(first) = sentence.get_mut(..1) {
-        first.make_ascii_uppercase();
-    }
-    sentence
+    ui::capitalised(&wording::for_http(format!("{message}.")))
 }
 
 /// The remarks of a listing about what it leaves out.

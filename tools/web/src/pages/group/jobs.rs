@@ -183,7 +183,7 @@ fn jobs(viewer: &Viewer, wanted: &Wanted, listing: &JobListing) -> Markup {
                 table #jobs .cards {
                     thead { tr {
                         th { "Job" } th.grow { "Key" } th { "State" } th.num { "Attempts" }
-                        th.num title="The later jobs of its key that wait for it" { "Blocks" } th { "Time" } th {}
+                        th.num title="The later jobs of its key that wait for it" { "Blocks" } th { "Time" } td {}
                     } }
                     tbody { @for job in &listing.jobs { (row(viewer, group, job, now)) } }
                 }

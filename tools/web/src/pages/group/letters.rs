@@ -238,7 +238,7 @@ fn letters(
                 table #letters .cards {
                     thead { tr {
                         th { "Letter (UTC) and job" } th.job-content { "Key and value" } th.num { "Attempts" }
-                        th.reason { "Reason" } th {}
+                        th.reason { "Reason" } td {}
                     } }
                     tbody { @for letter in &listing.letters { (row(viewer, topic, letter, previews.get(&letter.place))) } }
                 }

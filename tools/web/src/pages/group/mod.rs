@@ -1,6 +1,7 @@
 //! The pages of one consumer group or queue: why it is behind, and resetting its offsets; for a
 //! queue also its jobs, its dead letters and its pause.
 
+mod create;
 mod diagnosis;
 mod frame;
 mod job_parts;

@@ -12,7 +12,7 @@ use thalweg_operations::monitor::{Diagnosed, Followed, Group, Metric};
 
 use super::diagnosis::{diagnosis, note};
 use super::frame::{Tab, frame};
-use super::{jobs, letters, pause, queue, reset, skip};
+use super::{create, jobs, letters, pause, queue, reset, skip};
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
 use crate::pages::command_line::CommandLine;
@@ -28,8 +28,15 @@ const EXPLAINED_AGE_MS_MIN: i64 = 7 * 24 * 60 * 60 * 1_000;
 pub(in crate::pages) fn routes() -> Vec<Route> {
     let own =
         vec![Route::get("/groups/{group}", page), Route::post("/groups/{group}/delete", delete)];
-    let tables =
-        [own, reset::routes(), jobs::routes(), skip::routes(), letters::routes(), pause::routes()];
+    let tables = [
+        own,
+        create::routes(),
+        reset::routes(),
+        jobs::routes(),
+        skip::routes(),
+        letters::routes(),
+        pause::routes(),
+    ];
     tables.into_iter().flatten().collect()
 }
 
@@ -153,7 +160,7 @@ fn partitions(group: &Group, page: Option<usize>) -> Markup {
                     th.num.wide { "Finished/s" }
                 } @else {
                     th { "Partition" } th.num { "Committed" } th.num.spare { "High watermark" }
-                    th.num { "Lag" } th.spare {} th.num { "Behind" } th.num.spare { "Written/s" }
+                    th.num { "Lag" } td.spare {} th.num { "Behind" } th.num.spare { "Written/s" }
                     th.num.wide { "Read/s" } th.grow.wide { "Owner" }
                 }
             } }

@@ -7,31 +7,35 @@ use thalweg_operations::values::count;
 
 use crate::pages::ui::{self, Figure, SettingRow, Tone, links};
 
+/// A rare state, which gets a large figure only while it has jobs.
+const UNWRITTEN: &str = "Unwritten letters";
+
 /// The heading and the meaning of each state, in the order of [`QueueRecords::counts`].
 const STATES: [(&str, &str); 5] = [
     ("Ready", "A worker can get them now"),
     ("Locked", "Workers are working on them"),
     ("Delayed", "They wait for their back-off or their time of delivery"),
     ("Waiting", "They are behind an earlier record of their key, an open transaction, or a limit"),
-    ("Unwritten letters", "Their dead letters are not written yet"),
+    (UNWRITTEN, "Their dead letters are not written yet"),
 ];
 
 pub(super) fn stats(group: &Group, records: QueueRecords) -> Markup {
     let states = STATES.into_iter().zip(records.counts());
-    let mut unfinished: Vec<_> =
+    let states = states.filter(|((label, _), count)| *label != UNWRITTEN || *count > 0);
+    let mut jobs: Vec<_> =
         states.map(|((label, _), count)| (label, Figure::count(count))).collect();
-    unfinished.push(("Behind", Figure::age(group.age_ms())));
     let findings = group.queue_findings.unwrap_or_default();
+    jobs.push(("Dead jobs", Figure::count(findings.dead_jobs)));
     let work = [
+        ("Behind", Figure::age(group.age_ms())),
         ("Oldest due job", Figure::age(findings.oldest_due_ms)),
-        ("Dead jobs", Figure::count(findings.dead_jobs)),
         ("Lost jobs", Figure::count(findings.lost_jobs)),
         ("Written", Figure::rate(group.written_per_second)),
         ("Finished", Figure::rate(group.read_per_second)),
         ("Members", Figure::count(group.members.len())),
     ];
     html! {
-        div #queue-records { (ui::stats(&unfinished)) }
+        div #queue-records { (ui::stats(&jobs)) }
         div #queue-work { (ui::stats(&work)) }
     }
 }

@@ -6,10 +6,8 @@
 use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
-use thalweg_client::{ResetTo, StartAt};
 use thalweg_operations::groups::{self, Offsets, ResetPlan, ResetTarget, TopicScope};
-use thalweg_operations::read::StartFrom;
-use thalweg_operations::{Warned, timestamp, values};
+use thalweg_operations::{Warned, values};
 
 use super::frame::{head, read_only};
 use super::plan;
@@ -49,15 +47,13 @@ async fn preview(
     let body = html! {
         (wanted.form(&group))
         (form::error(planned.as_ref().err()))
-        @if let Ok(Some((to, planned))) = &planned {
-            (ui::section("Preview", &html! {}, &html! {
-                div.stack {
-                    p #reset-summary { (plan::effect(&planned.result)) }
-                    (form::warnings(&planned.warnings))
-                    (plan::table(&planned.result.partitions))
-                    (confirmation(&viewer, &planned.result))
-                    (wanted.command(&group, *to).markup(&viewer))
-                }
+        @if let Ok(Some(planned)) = &planned {
+            (form::preview("reset-form", &html! {
+                p #reset-summary { (plan::effect(&planned.result)) }
+                (form::warnings(&planned.warnings))
+                (plan::table(&planned.result.partitions))
+                (confirmation(&viewer, &planned.result))
+                (wanted.command(&group).markup(&viewer))
             }))
         }
     };
@@ -97,12 +93,14 @@ impl Wanted {
         &self,
         viewer: &Viewer,
         group: &str,
-    ) -> Result<Option<(ResetTo, Warned<ResetPlan>)>, HttpError> {
-        let Some(to) = form::optional("position", &self.to, position)? else { return Ok(None) };
+    ) -> Result<Option<Warned<ResetPlan>>, HttpError> {
+        let Some(to) = form::optional("position", &self.to, groups::reset_position)? else {
+            return Ok(None);
+        };
         let scope = form::optional("partitions", &self.topic, str::parse::<TopicScope>)?;
         let admin = viewer.client.admin();
         let target = ResetTarget::Everywhere(to);
-        Ok(Some((to, groups::plan_reset(&admin, group, scope.as_slice(), target).await?)))
+        Ok(Some(groups::plan_reset(&admin, group, scope.as_slice(), target).await?))
     }
 
     fn form(&self, group: &str) -> Markup {
@@ -120,7 +118,7 @@ impl Wanted {
                     }
                     label.field {
                         span { "Partitions" }
-                        input #reset-topic name="topic" value=(self.topic) placeholder="all";
+                        input #reset-topic name="topic" value=(self.topic) placeholder="all" autocomplete="off";
                         small { "A topic (events), or some of its partitions (events:0,3)" }
                     }
                 }
@@ -132,27 +130,12 @@ impl Wanted {
         }
     }
 
-    fn command<'a>(&self, group: &'a str, to: ResetTo) -> CommandLine<'a> {
-        let command = CommandLine::new("group reset", group).option("--topic", self.topic.trim());
-        let command = match to {
-            ResetTo::By(shift) => command.option("--shift-by", &shift.to_string()),
-            ResetTo::At(StartAt::Earliest) => command.flag("--to-earliest"),
-            ResetTo::At(StartAt::Offset(at)) => command.option("--to-offset", &at.to_string()),
-            ResetTo::At(StartAt::Time(at)) => command.option("--to-time", &timestamp::print(at)),
-            ResetTo::At(StartAt::Ago(_)) => {
-                command.option("--by-duration", self.to.trim().trim_end_matches("ago").trim())
-            }
-            ResetTo::At(_) => command.flag("--to-latest"),
-        };
-        command.flag("--execute")
+    fn command<'a>(&self, group: &'a str) -> CommandLine<'a> {
+        CommandLine::new("group reset", group)
+            .option("--topic", self.topic.trim())
+            .option("--to", self.to.trim())
+            .flag("--execute")
     }
-}
-
-fn position(text: &str) -> Result<ResetTo, String> {
-    if text.starts_with(['+', '-']) {
-        return groups::shift(text).map(ResetTo::By);
-    }
-    text.parse().map(|StartFrom(at)| ResetTo::At(at))
 }
 
 fn confirmation(viewer: &Viewer, plan: &ResetPlan) -> Markup {

@@ -1,4 +1,6 @@
 //! The page `/topics/T/P/O`: one record, its headers, and the groups that have passed it.
+//!
+//! The script shows the parts with `data-in-row` below the record's row in a table.
 
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Markup, html};
@@ -129,18 +131,18 @@ async fn body(
     let time = html! { span.mono { (timestamp::print(record.timestamp)) } };
     html! {
         @if !is_committed {
-            div #uncommitted { (ui::notice(Tone::Warn, &html! {
+            div #uncommitted data-in-row { (ui::notice(Tone::Warn, &html! {
                 "Readers of committed records do not get this record: its transaction is aborted, "
                 "or a transaction at or before this offset is still open."
             })) }
         }
         div.record {
-            div { (part("Key", "record-key", key)) (part("Value", "record-value", value)) }
+            div data-in-row { (part("Key", "record-key", key)) (part("Value", "record-value", value)) }
             div {
                 (ui::section("Timestamp", &html! {}, &time))
                 (delivery(record))
                 (ui::section("Groups", &html! {}, &readers(record, groups)))
-                (ui::section("Headers", &html! {}, &headers(record)))
+                div.headers data-in-row { (ui::section("Headers", &html! {}, &headers(record))) }
             }
         }
         (command.markup(viewer))
@@ -168,7 +170,7 @@ fn headers(record: &ConsumedRecord) -> Markup {
         @if count == 0 {
             p #record-headers .dim { "The record has no headers." }
         } @else {
-            table #record-headers { tbody { @for header in record.headers.iter().take(ROWS_MAX) {
+            table #record-headers .header-list { tbody { @for header in record.headers.iter().take(ROWS_MAX) {
                 tr {
                     td.mono.dim { (Content::new(Some(header.key), None).preview()) }
                     td.mono { (Content::new(header.value, None).preview()) }

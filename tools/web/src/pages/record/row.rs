@@ -73,6 +73,7 @@ impl Table {
                     input type="checkbox" form="republish" name="record" value=(place) aria-label={ "Select " (place) };
                 }
                 td.time.mono {
+                    button.open-record type="button" aria-expanded="false" aria-label={ "Show record " (place) } {}
                     a.record-link href=(links::record(record.topic.as_str(), partition, offset)) {
                         span.date { (date) " " } (clock.trim_end_matches('Z'))
                     }

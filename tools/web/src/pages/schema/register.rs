@@ -133,7 +133,10 @@ async fn add(registry: &Registry, fields: &Fields) -> Result<String, HttpError> 
 fn page(viewer: &Viewer, fields: &Fields, report: Option<&Report>) -> Response {
     let body = html! {
         form #schema-form .form method="post" action="/new-schema" data-command="/new-schema/command" {
-            (form::report(report))
+            @match report {
+                Some(Ok(_)) => (form::result_of("schema-form", &form::report(report))),
+                _ => (form::report(report)),
+            }
             div.fields {
                 label.field {
                     span { "Subject" }

@@ -7,6 +7,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::Offset;
 use thalweg_operations::cluster::FullDisks;
+use thalweg_operations::read::KeepFrom;
 use thalweg_operations::topics::{self, DeletionPreview};
 use thalweg_operations::{Warned, values};
 
@@ -50,12 +51,10 @@ async fn preview(
         (wanted.form(&topic))
         (form::error(preview.as_ref().err()))
         @if let Ok(Some(preview)) = &preview {
-            (ui::section("Preview", &html! {}, &html! {
-                div.stack {
-                    (confirmation(&viewer, &topic, preview))
-                    (table(preview))
-                    (wanted.command(&topic).markup(&viewer))
-                }
+            (form::preview("deletion-form", &html! {
+                (confirmation(&viewer, &topic, preview))
+                (table(preview))
+                (wanted.command(&topic).markup(&viewer))
             }))
         }
     };
@@ -93,13 +92,13 @@ fn head(topic: &str) -> Page {
 }
 
 impl Wanted {
-    /// `None` until the user has chosen an offset.
+    /// `None` until the user has chosen a position.
     async fn preview(
         &self,
         viewer: &Viewer,
         topic: &str,
     ) -> Result<Option<DeletionPreview>, HttpError> {
-        let Some(before) = form::optional("offset", &self.before, topics::before)? else {
+        let Some(KeepFrom(before)) = form::optional("position", &self.before, str::parse)? else {
             return Ok(None);
         };
         let admin = viewer.client.admin();
@@ -114,14 +113,14 @@ impl Wanted {
             form #deletion-form .form action={ (links::topic(topic)) "/delete-records" } {
                 div.fields {
                     label.field {
-                        span { "Delete before the offset" }
+                        span { "Delete before" }
                         input #deletion-before name="before" value=(self.before) required
                             autofocus[self.before.is_empty()] autocomplete="off";
-                        small { "The first offset to keep (4711), or end for all records" }
+                        small { "An offset (4711), how long ago (30d), a time (2018-02-01T12:30:00Z), or end for all records" }
                     }
                     label.field {
                         span { "Partition" }
-                        input #deletion-partition name="partition" value=(self.partition) placeholder="all";
+                        input #deletion-partition name="partition" value=(self.partition) placeholder="all" autocomplete="off";
                         small { "Each partition has its own offsets" }
                     }
                 }
@@ -139,7 +138,7 @@ impl Wanted {
 
 fn confirmation(viewer: &Viewer, topic: &str, preview: &DeletionPreview) -> Markup {
     if preview.records.is_zero() {
-        return ui::notice(Tone::Plain, &html! { "There is no record before this offset." });
+        return ui::notice(Tone::Plain, &html! { "There is no record before this position." });
     }
     let starts =
         preview.plan().into_iter().map(|(partition, start)| format!("{partition}:{start}"));

@@ -40,15 +40,37 @@ struct Parameters {
     copy: String,
 }
 
+/// The subjects of the topic, and examples of those that the form names.
+struct SchemaOffers {
+    subjects: Vec<String>,
+    key_example: Option<String>,
+    value_example: Option<String>,
+}
+
+impl SchemaOffers {
+    /// A subject that cannot be used has no example. Publishing says why.
+    async fn find(caller: &Caller, subjects: Vec<String>, fields: &Fields) -> Self {
+        let options = fields.schemas().unwrap_or_default();
+        let encoders = caller.cached::<EncoderCache>().get(caller.client(), &options).await;
+        let encoders = encoders.unwrap_or_default();
+        let on_one_line = |example: String| example.lines().map(str::trim).collect();
+        let key_example = encoders.key_example().map(on_one_line);
+        Self { subjects, key_example, value_example: encoders.value_example() }
+    }
+}
+
 async fn edit(
     viewer: Viewer,
+    caller: Caller,
     Path(topic): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
     let subjects = subjects_of_topic(&viewer.registry(), &topic).await;
     let Some(Place { partition, offset }) = form::optional("copy", &query.copy, str::parse)? else {
         viewer.client.admin().describe_topic(&topic).await?;
-        return Ok(page(&viewer, &topic, &Fields::with_subjects(&subjects), &subjects, &html! {}));
+        let fields = Fields::with_subjects(&subjects);
+        let offers = SchemaOffers::find(&caller, subjects, &fields).await;
+        return Ok(page(&viewer, &topic, &fields, &offers, &html! {}));
     };
     let isolation = Isolation::ReadUncommitted;
     let record = read::record(&viewer.client, &topic, partition, offset, isolation).await?;
@@ -60,7 +82,8 @@ async fn edit(
             }))
         }
     };
-    Ok(page(&viewer, &topic, &fields, &subjects, &notice))
+    let offers = SchemaOffers::find(&caller, subjects, &fields).await;
+    Ok(page(&viewer, &topic, &fields, &offers, &notice))
 }
 
 async fn command(
@@ -104,7 +127,8 @@ async fn publish(
                 }
             };
             let subjects = subjects_of_topic(&viewer.registry(), &topic).await;
-            form::with_status(page(&viewer, &topic, &fields, &subjects, &notice), Some(&error))
+            let offers = SchemaOffers::find(&caller, subjects, &fields).await;
+            form::with_status(page(&viewer, &topic, &fields, &offers, &notice), Some(&error))
         }
     }
 }
@@ -206,11 +230,21 @@ fn schema_fields(fields: &Fields, subjects: &[String]) -> Markup {
     }
 }
 
+/// The style sheet shows the button only while the field above it is empty.
+fn example_button(field: &str, subject: &str) -> Markup {
+    html! {
+        div.example {
+            button id={ (field) "-example" } type="button" data-example-for=(field) { "Use this example" }
+            small.dim { "It follows the schema of " (ui::name(subject.trim())) "." }
+        }
+    }
+}
+
 fn page(
     viewer: &Viewer,
     topic: &str,
     fields: &Fields,
-    subjects: &[String],
+    offers: &SchemaOffers,
     notice: &Markup,
 ) -> Response {
     let href = links::topic(topic);
@@ -221,19 +255,23 @@ fn page(
             input #publish-original-partition type="hidden" name="original_partition" value=(fields.original_partition);
             label.field {
                 span { "Key" }
-                input #publish-key .mono name="key" value=(fields.key) placeholder="none" autocomplete="off";
+                input #publish-key .mono name="key" value=(fields.key) autocomplete="off"
+                    placeholder=(offers.key_example.as_deref().unwrap_or("none"));
             }
+            @if offers.key_example.is_some() { (example_button("publish-key", &fields.key_schema)) }
             label.field {
                 span { "Value" }
-                textarea #publish-value .mono name="value" rows="10" spellcheck="false" autofocus {
+                textarea #publish-value .mono name="value" rows="10" spellcheck="false" autofocus
+                    placeholder=[&offers.value_example] {
                     (form::area_text(&fields.value))
                 }
             }
+            @if offers.value_example.is_some() { (example_button("publish-value", &fields.value_schema)) }
             label.check {
                 input type="checkbox" name="tombstone" checked[fields.tombstone];
                 "No value: a tombstone, which deletes the key from a compacted topic"
             }
-            (schema_fields(fields, subjects))
+            (schema_fields(fields, &offers.subjects))
             label.field {
                 span { "Headers" }
                 textarea.mono name="headers" rows="2" spellcheck="false" placeholder="NAME=VALUE on each line" {

@@ -315,7 +315,7 @@ fn result(topic: &str, search: &Search, summary: &Summary) -> Update {
             }))
         }
         (left_out(&summary.omissions(topic)))
-        @for hint in &summary.hints { (ui::notice(Tone::Plain, &html! { "Note: " (ui::name(hint)) })) }
+        @for hint in &summary.hints { (ui::notice(Tone::Plain, &html! { (ui::name(&ui::capitalised(hint))) })) }
         @if let Some(error) = &summary.groups_error {
             (ui::notice(Tone::Warn, &html! { "Groups may be missing: " (ui::prose(error)) }))
         }

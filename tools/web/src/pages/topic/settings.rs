@@ -6,9 +6,9 @@ use axum::response::{Html, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{ConfigSource, DescribedTopic};
-use thalweg_operations::Warned;
 use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::topics::{self, DeletionOptions, RecordCount, SettingSources, TopicChange};
+use thalweg_operations::{Warned, values};
 
 use super::frame::{Tab, frame};
 use super::validation;
@@ -131,13 +131,22 @@ async fn body(
     sort_by_key(&mut rows, |row| (!row.is_changed, rank(row.key)));
     let may_change = viewer.may_change && !topic.internal;
     let deletion = if may_change { Some(deletion_form(viewer, topic).await) } else { None };
-    html! {
-        (validation)
-        div.stack {
-            (form::report(report))
-            @if may_change { (setting.form(viewer, topic)) }
-            (ui::settings_table("settings", rows.into_iter()))
+    let (common, others): (Vec<_>, Vec<_>) =
+        rows.into_iter().partition(|row| row.is_changed || COMMON.contains(&row.key));
+    let tables = html! {
+        div #settings .stack {
+            (ui::settings_table("common-settings", common.into_iter()))
+            details #defaults .panel {
+                summary { (values::count(others.len(), "other setting")) " with the default value" }
+                (ui::settings_table("default-settings", others.into_iter()))
+            }
         }
+    };
+    html! {
+        (form::report(report))
+        @if may_change { (ui::section("Change a setting", &html! {}, &setting.form(viewer, topic))) }
+        (ui::section("Settings", &html! {}, &tables))
+        (validation)
         @if let Some(deletion) = &deletion {
             (ui::section("Delete the topic", &html! {}, deletion))
         }

@@ -18,7 +18,7 @@ pub(super) fn summary(topic: &DescribedTopic) -> Markup {
         @if let Some(demands) = Demands::of(topic) {
             p #topic-validation .dim {
                 "Validation: " (demands.sentence()) ". "
-                a href={ (links::topic(&topic.name)) "?tab=settings" } { "Show who sends invalid records" }
+                a href={ (links::topic(&topic.name)) "?tab=settings#validation" } { "Show who sends invalid records" }
             }
         }
     }

@@ -29,7 +29,7 @@ pub(crate) fn chart(title: &str, lines: &[(&str, Series)]) -> Markup {
     html! {
         figure.chart data-end-ms=(period.end_ms) data-span-ms=(period.span_ms) data-xs=(xs.join("|")) {
             figcaption {
-                h3 { (title) }
+                h2 { (title) }
                 ul {
                     @for (index, ((text, series), points)) in lines.iter().zip(&points).enumerate() {
                         li class={ "line-" (index) } data-values=(values(points, unit)) {

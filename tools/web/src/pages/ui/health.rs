@@ -72,7 +72,7 @@ pub(crate) fn topic_tone(topic: &Topic) -> Tone {
 
 /// An entry of the list of problems, with its remedy.
 pub(crate) fn problem(tone: Tone, problem: &ShownProblem) -> Markup {
-    let remedy = html! { div.dim { "Hint: " (text::prose(&problem.remedy)) } };
+    let remedy = html! { div.dim { (text::prose(&text::capitalised(&problem.remedy))) } };
     notice(
         tone,
         &html! { div data-code=(problem.code) { (text::prose(&problem.message)) } (remedy) },

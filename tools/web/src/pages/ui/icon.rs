@@ -5,6 +5,7 @@ use maud::{Markup, html};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Icon {
     Alert,
+    Brokers,
     Check,
     Copy,
     Download,
@@ -33,6 +34,7 @@ impl Icon {
     const fn path(self) -> &'static str {
         match self {
             Self::Alert => "M8 2.2 14.3 13.3H1.7ZM8 6.5v3M8 11.4v.1",
+            Self::Brokers => "M2 2.5h12V7H2ZM2 9h12v4.5H2ZM4.5 4.8h.1M4.5 11.3h.1",
             Self::Check => "m3 8.5 3.3 3.3L13 4.8",
             Self::Copy => "M5.5 5.5h8v8h-8ZM10.5 3V2.5h-8v8H3",
             Self::Download => "M8 2v8M4.5 7 8 10.5 11.5 7M2.5 13.5h11",

@@ -14,10 +14,11 @@ pub(crate) enum Section {
     Topics,
     Groups,
     Queues,
-    Moves,
     Transactions,
-    Users,
     Schemas,
+    Brokers,
+    Moves,
+    Users,
 }
 
 struct Link {
@@ -27,20 +28,21 @@ struct Link {
     icon: Icon,
 }
 
-const SECTIONS: [Link; 8] = [
+const SECTIONS: [Link; 9] = [
     Link { section: Section::Overview, label: "Overview", href: "/", icon: Icon::Pulse },
     Link { section: Section::Topics, label: "Topics", href: "/topics", icon: Icon::Topics },
     Link { section: Section::Groups, label: "Groups", href: "/groups", icon: Icon::Groups },
     Link { section: Section::Queues, label: "Queues", href: "/queues", icon: Icon::Queues },
-    Link { section: Section::Moves, label: "Moves", href: "/moves", icon: Icon::Moves },
     Link {
         section: Section::Transactions,
         label: "Transactions",
         href: "/transactions",
         icon: Icon::Transactions,
     },
-    Link { section: Section::Users, label: "Users", href: "/users", icon: Icon::User },
     Link { section: Section::Schemas, label: "Schemas", href: "/schemas", icon: Icon::Schemas },
+    Link { section: Section::Brokers, label: "Brokers", href: "/brokers", icon: Icon::Brokers },
+    Link { section: Section::Moves, label: "Moves", href: "/moves", icon: Icon::Moves },
+    Link { section: Section::Users, label: "Users", href: "/users", icon: Icon::User },
 ];
 
 /// The parts of the sidebar that depend on the viewer.
@@ -131,7 +133,8 @@ impl Page {
 
     fn sidebar(&self, sidebar: &Sidebar<'_>) -> Markup {
         let is_offered = |section| {
-            !(sidebar.hides_cluster && matches!(section, Section::Moves | Section::Users))
+            !(sidebar.hides_cluster
+                && matches!(section, Section::Brokers | Section::Moves | Section::Users))
         };
         let sections = SECTIONS.into_iter().enumerate().filter(|(_, it)| is_offered(it.section));
         let count_of = |section: Section| {
@@ -140,7 +143,7 @@ impl Page {
         html! {
             aside.sidebar {
                 a.brand href="/" { (logo()) "Thalweg" }
-                button.jump type="button" data-open="jump" aria-label="Jump to a topic or group" {
+                button.jump type="button" data-open="jump" title="Jump to a topic or group" aria-keyshortcuts="Control+K" {
                     (icon(Icon::Search)) span { "Jump to" } kbd { "Ctrl K" }
                 }
                 nav #sections data-live aria-label="Sections" {
@@ -162,8 +165,8 @@ impl Page {
                         }
                     }
                     @if sidebar.is_read_only { span.read-only { "Read-only" } }
-                    a #health data-live href="/" {
-                        @if let Some((tone, word)) = sidebar.health { (badge(tone, word)) }
+                    div #health data-live {
+                        @if let Some((tone, word)) = sidebar.health { a href="/" { (badge(tone, word)) } }
                     }
                     button.quiet.wide type="button" data-open="keys" title="Keys" aria-label="List the keys" {
                         (icon(Icon::Keyboard))

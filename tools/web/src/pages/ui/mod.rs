@@ -23,5 +23,5 @@ pub(crate) use layout::{Page, Section, Sidebar, document};
 pub(crate) use listing::{Listing, Paging};
 pub(crate) use parts::{Tone, badge, command_line, empty, meter, notice, section, verdict};
 pub(crate) use settings::{SettingRow, settings_table};
-pub(crate) use text::{Sizes, age, byte_rate, name, number, prose, rate, size};
+pub(crate) use text::{Sizes, age, byte_rate, capitalised, name, number, prose, rate, size};
 pub(crate) use thalweg_operations::values::{distance, shell_word as quote};

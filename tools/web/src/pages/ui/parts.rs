@@ -67,7 +67,7 @@ pub(crate) fn section(title: &str, aside: &Markup, body: &Markup) -> Markup {
 
 /// Stands in for a list without rows, and says how it gets some.
 pub(crate) fn empty(title: &str, hint: &Markup) -> Markup {
-    html! { div.empty { h3 { (name(title)) } div { (hint) } } }
+    html! { div.empty { h2 { (name(title)) } div { (hint) } } }
 }
 
 /// A line for a shell, which is quoted already.

@@ -33,11 +33,28 @@ pub(super) fn plain_name(text: &str) -> String {
     text.chars().map(shown).collect()
 }
 
-/// A message that the command line also prints. Its line breaks stay, and parts between backticks
-/// are set as code.
+/// The words with which a terminal tells the kinds of lines apart. A page has colours and icons.
+const TERMINAL_LABELS: [&str; 3] = ["note: ", "hint: ", "warning: "];
+
+/// A part of a message that stands alone, with a capital.
+pub(crate) fn capitalised(text: &str) -> String {
+    let mut text = text.to_owned();
+    if let Some(first) = text.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    text
+}
+
+fn without_label(line: &str) -> String {
+    let rest = TERMINAL_LABELS.iter().find_map(|label| line.trim_start().strip_prefix(label));
+    rest.map_or_else(|| line.to_owned(), capitalised)
+}
+
+/// A message that the command line also prints. Its line breaks stay, its labels go, and parts
+/// between backticks are set as code.
 pub(crate) fn prose(text: &str) -> Markup {
     html! {
-        @for (number, line) in text.trim().lines().enumerate() {
+        @for (number, line) in text.trim().lines().map(without_label).enumerate() {
             @if number > 0 { br; }
             @let is_balanced = line.matches('`').count().is_multiple_of(2);
             @if is_balanced {
@@ -45,7 +62,7 @@ pub(crate) fn prose(text: &str) -> Markup {
                     @if index.is_multiple_of(2) { (name(part)) } @else { code { (name(part)) } }
                 }
             } @else {
-                (name(line))
+                (name(&line))
             }
         }
     }
@@ -122,6 +139,12 @@ mod tests {
             format!("&lt;b&gt;ä{0}{0}{1}x", escape(r"\n"), escape(r"\u{202e}"))
         );
         assert_eq!(plain_name("ä\t"), r"ä\t");
+    }
+
+    #[test]
+    fn labels_of_the_terminal_are_left_out() {
+        let message = "warning: the disk is full\n  hint: add a note: any";
+        assert_eq!(prose(message).into_string(), "The disk is full<br>Add a note: any");
     }
 
     #[test]
