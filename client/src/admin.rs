@@ -12,6 +12,7 @@ mod job_states;
 mod jobs;
 mod lost_locks;
 mod membership;
+mod merge;
 mod mirrors;
 mod moves;
 mod queues;

@@ -67,8 +67,8 @@ pub use controller::check_unprotected;
 pub use controller::recover as plan_recovery;
 pub use controller::{
     ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, AttachOrder, Attachment, BrokerRemoval, CreatedReplica,
-    CreatedTopic, Deletion, EDITS_MAX, Each, Extension, IsrChange, IsrMember, MoveAction,
-    MoveOrder, MoveWait, NewTopic, OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal,
+    CreatedTopic, Deletion, EDITS_MAX, Each, Extension, IsrChange, IsrMember, MergeChange,
+    MoveAction, MoveOrder, MoveWait, NewTopic, OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal,
     RegisteredDirectory, Registration, RemovalReason, ReplacedRange, ReplicaReport, RestoreOrder,
     RestoredCluster, RestoredTopic, Rules, SettingChange, StartRaise, TopicChange, TopicSelector,
     TopicSettings, USERS_MAX, UpgradeTimer, VoterSelection, check_finish, check_upgrade,
@@ -127,7 +127,7 @@ pub use metadata::sickness::Sickness;
 pub use metadata::tiering::{
     CatalogName, KnownCatalog, Ownership, StoreClaim, StoreProblem, Tiering,
 };
-pub use metadata::trashed::{Trashed, is_name_in_trash};
+pub use metadata::trashed::{TopicMerge, Trashed, is_name_in_trash};
 pub use metadata::voters::{VoterId, Voters};
 pub use metadata::watches::{ImagePart, ImageWatch, ImageWatches};
 pub use metadata_error::{MetadataError, RequestResult};

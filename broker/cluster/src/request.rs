@@ -19,9 +19,9 @@ use thalweg_storage::Suspicion;
 
 use crate::controller::{
     self, AccessEdit, AttachOrder, Attachment, BrokerRemoval, CreatedReplica, CreatedTopic,
-    Deletion, Each, Extension, FactorChange, IsrChange, MoveOrder, NewTopic, Plan, ProducerIdBlock,
-    Refusal, Registration, ReplicaReport, RestoreOrder, Rules, StartRaise, TopicChange,
-    TopicSelector,
+    Deletion, Each, Extension, FactorChange, IsrChange, MergeChange, MoveOrder, NewTopic, Plan,
+    ProducerIdBlock, Refusal, Registration, ReplicaReport, RestoreOrder, Rules, StartRaise,
+    TopicChange, TopicSelector,
 };
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::cluster_settings::SettingEdit;
@@ -29,7 +29,8 @@ use crate::metadata::field::{Field, variants};
 use crate::metadata::image::{Configs, Image, PartitionEpoch};
 use crate::metadata::record::{
     ControllerChanged, DEFAULTS_SINCE, METADATA_VERSION, MIRRORS_SINCE, OPERATIONS_SINCE,
-    OWNERS_SINCE, QUEUES_SINCE, Record, TIERING_SINCE, UPKEEP_SINCE, WITNESSES_SINCE,
+    OWNERS_SINCE, QUEUES_SINCE, Record, SHARING_SINCE, TIERING_SINCE, UPKEEP_SINCE,
+    WITNESSES_SINCE,
 };
 use crate::metadata::sickness::Sickness;
 use crate::metadata::tiering::{CatalogName, KnownCatalog, StoreProblem};
@@ -386,6 +387,14 @@ requests! {
             /// The broker that has noticed the loss.
             broker: BrokerId,
         } = 52 -> Done {},
+        /// Takes a step of the merge of a topic in the trash with the newer topic of its name.
+        ChangeMerge {
+            topic: TopicId,
+            newer: TopicId,
+            change: MergeChange,
+            /// Only validates the request.
+            validate_only: bool,
+        } = 53 -> Done {},
     }
 }
 
@@ -468,6 +477,7 @@ impl ControllerRequest {
             | Self::RestoreTopic { .. }
             | Self::KeepTrash { .. }
             | Self::PurgeTopics { .. } => UPKEEP_SINCE,
+            Self::ChangeMerge { .. } => SHARING_SINCE,
             Self::GrantProducerIds { .. } => OWNERS_SINCE,
             Self::ChangeGroupConfigs { .. } => QUEUES_SINCE,
             Self::PromoteTopics { .. } => MIRRORS_SINCE,
@@ -546,6 +556,10 @@ impl ControllerRequest {
             }
             Self::KeepTrash { .. } => Ok(done(controller::remove_expiries(image))),
             Self::RestoreTopic { order } => controller::restore(image, order).map(done),
+            Self::ChangeMerge { topic, newer, change, validate_only } => {
+                let records = controller::change_merge(image, *topic, *newer, *change)?;
+                Ok(done(unless(*validate_only, records)))
+            }
             Self::PurgeTopics { topics } => {
                 let mut plan = Plan::on(image);
                 let topics =

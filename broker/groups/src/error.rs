@@ -175,6 +175,12 @@ pub enum GroupError {
          makes it follow the source again"
     )]
     OwnOffset { name: String },
+    /// A consumer must not take a position in a topic that is about to be replaced.
+    #[error("{name}: another topic is about to take the name; ask again")]
+    Held { name: String },
+    /// The hold has ended, or the metadata of this broker does not have it yet.
+    #[error("group {group:?}: the coordinator does not know the merge's hold of the newer topic")]
+    UnknownHold { group: String },
     /// Another copied commit was faster.
     #[error("{name}: the group's offset has changed since it was read; read it again")]
     OffsetReplaced { name: String },
@@ -248,7 +254,10 @@ impl GroupError {
             Self::NotOwned { .. } => ErrorCode::NotOwned,
             Self::UnknownTopic { .. } => ErrorCode::UnknownTopic,
             Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
-            Self::AwaitsRebalance { .. } => ErrorCode::CoordinatorLoading,
+            Self::AwaitsRebalance { .. } | Self::UnknownHold { .. } => {
+                ErrorCode::CoordinatorLoading
+            }
+            Self::Held { .. } => ErrorCode::UnstableOffsets,
             Self::Kind { .. }
             | Self::Protocols { .. }
             | Self::IsQueue { .. }

@@ -31,6 +31,7 @@ mod kind;
 mod limits;
 mod member;
 mod membership;
+mod merged_topics;
 mod offset_topics;
 mod offsets;
 mod options;
@@ -76,8 +77,8 @@ pub use record::{Name, Record, RecordError};
 pub use request::{
     Answer, AssignedTopic, ClassicBytes, Commit, CommitItem, CommittedOffset, CopiedItem,
     CopyOffsets, DeleteOffsets, DescribedGroup, DescribedMember, DescribedOffset, Each,
-    FetchOffsets, GroupState, Heartbeat, HeartbeatAnswer, ListedGroup, PendingId, Request,
-    Subscription, TransactionalCommit,
+    FetchOffsets, GroupInMerge, GroupState, Heartbeat, HeartbeatAnswer, ListedGroup, MergeGroup,
+    PendingId, Request, StoredPosition, Subscription, TransactionalCommit,
 };
 pub use round::Round;
 pub use shard_state::{ShardState, shard_of};

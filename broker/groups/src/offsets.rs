@@ -189,13 +189,29 @@ impl Commits<'_> {
                 let offset = if continues { Offset::ZERO } else { Offset::NONE };
                 CommittedOffset { offset, ..CommittedOffset::NONE }
             };
-            let offset = |at| (at, committed(at).unwrap_or_else(|| Ok(uncommitted(at))));
+            let offset = |at: TopicPartition| {
+                if self.is_being_replaced(at.topic, fetch) {
+                    return (
+                        at,
+                        Err(GroupError::Held { name: self.context.name_of_partition(at) }),
+                    );
+                }
+                (at, committed(at).unwrap_or_else(|| Ok(uncommitted(at))))
+            };
             return Ok(partitions.iter().copied().map(offset).collect());
         }
         let known = group.into_iter().flat_map(|group| group.offsets.keys().copied());
         let all: Partitions =
             known.chain(self.groups.pending_offsets.partitions(&fetch.group)).collect();
         Ok(all.iter().filter_map(|at| Some((at, committed(at)?))).collect())
+    }
+
+    /// Whether a merge holds the topic. Its name may also have passed on since the request looked it
+    /// up, and a consumer without an offset would begin at the end.
+    fn is_being_replaced(&self, topic: TopicId, fetch: &FetchOffsets) -> bool {
+        let topics = self.context.topics;
+        let is_gone = || topics.was_deleted(topic) && !topics.is_trashed(topic);
+        topics.hold_of(topic).is_some() || fetch.follows_names && is_gone()
     }
 
     /// Deletes a group that has neither members nor pending offsets.

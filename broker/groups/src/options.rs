@@ -138,6 +138,11 @@ pub trait Topics: Sync {
         false
     }
 
+    /// If a merge holds the topic, the deleted topic of that merge and the number of the hold.
+    fn hold_of(&self, _: TopicId) -> Option<(TopicId, u64)> {
+        None
+    }
+
     /// Whether only copiers write to the topic.
     fn is_mirror(&self, _: TopicId) -> bool {
         false

@@ -205,6 +205,43 @@ impl CopyOffsets {
     }
 }
 
+/// Reads the positions of a group in both topics of a merge, after the changes that it names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MergeGroup {
+    pub group: String,
+    /// The topic in the trash.
+    pub topic: TopicId,
+    pub newer: TopicId,
+    /// The number of the current hold, which each change needs; otherwise 0.
+    pub hold: u64,
+    /// Whether to fence the members of a consumer group that reads the newer topic.
+    pub fences_members: bool,
+    /// The new positions in the topic in the trash.
+    pub positions: Vec<StoredPosition>,
+}
+
+/// The progress of a group or a queue in one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StoredPosition {
+    pub partition: PartitionIndex,
+    /// The committed offset, or the start offset of a queue; -1 without a commit.
+    pub offset: Offset,
+    pub metadata: String,
+    /// The newest snapshot of a queue, and its deltas.
+    pub saves: Vec<Save>,
+}
+
+/// The response to a [`MergeGroup`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GroupInMerge {
+    pub is_queue: bool,
+    /// The number of members, if they read the newer topic.
+    pub readers: usize,
+    pub has_pending_offsets: bool,
+    pub older: Vec<StoredPosition>,
+    pub newer: Vec<StoredPosition>,
+}
+
 /// A result for each partition of a request, in its order.
 pub type Each<T> = Vec<(TopicPartition, Result<T, GroupError>)>;
 
@@ -373,6 +410,7 @@ pub enum Request {
     Leave(LeaveGroup),
     Commit(Commit),
     CopyOffsets(CopyOffsets),
+    MergeGroup(MergeGroup),
     FetchOffsets(FetchOffsets),
     Describe(String),
     Delete(String),
@@ -430,6 +468,7 @@ impl Request {
             Self::Leave(leave) => &leave.group,
             Self::Commit(commit) | Self::StartQueue(commit, _) => &commit.group,
             Self::CopyOffsets(copy) => &copy.group,
+            Self::MergeGroup(merge) => &merge.group,
             Self::FetchOffsets(fetch) => &fetch.group,
             Self::Describe(name)
             | Self::Topics(name)
@@ -516,4 +555,5 @@ pub enum Answer {
     Queue(QueueReply),
     Topics(Vec<TopicId>),
     Exported(Vec<ExportedSaves>),
+    InMerge(GroupInMerge),
 }

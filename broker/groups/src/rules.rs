@@ -55,6 +55,8 @@ rules! {
     former_topics -> FormerTopics;
     /// Topics that were deleted and created again (`replaced_topics.rs`).
     replaced_topics -> ReplacedTopics;
+    /// Deleted topics that are merged with newer topics (`merged_topics.rs`).
+    merged_topics -> MergedTopics;
     /// Queues and their saves (`queue/rules.rs`, `queue/topic_names.rs`).
     queues -> Queues;
 }

@@ -96,6 +96,9 @@ impl ShardState {
             Request::CopyOffsets(copy) => {
                 groups.copied_offsets(context).copy(&copy).map(Answer::Done)
             }
+            Request::MergeGroup(merge) => {
+                groups.merged_topics(context).merge(&merge).map(Answer::InMerge)
+            }
             Request::FetchOffsets(fetch) => {
                 groups.commits(context).fetch(&fetch).map(Answer::Offsets)
             }

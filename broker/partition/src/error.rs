@@ -161,6 +161,11 @@ pub enum PartitionError {
         "topic {topic} is a read-only mirror: write to its source, or end the copying with `thalweg migrate promote {topic}`"
     )]
     ReadOnlyMirror { topic: TopicName },
+    /// Its code makes every producer repeat the batch.
+    #[error(
+        "{name}: the topic is being merged with a deleted topic; nothing was written, try again"
+    )]
+    Held { name: String },
     /// No coordinator enlists a mirror, so this leader has missed the promotion, and another leader
     /// may have the transaction.
     #[error(
@@ -250,7 +255,7 @@ impl PartitionError {
             Self::UnknownEpoch { .. } | Self::UnknownReplica { .. } => {
                 ErrorCode::UnknownLeaderEpoch
             }
-            Self::NotEnoughReplicas { .. } => ErrorCode::NotEnoughReplicas,
+            Self::NotEnoughReplicas { .. } | Self::Held { .. } => ErrorCode::NotEnoughReplicas,
             Self::Truncated { .. } => ErrorCode::LogTruncated,
             Self::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
             Self::ReadOnlyMirror { .. } => ErrorCode::ReadOnlyMirror,

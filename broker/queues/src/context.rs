@@ -61,6 +61,8 @@ pub struct LogFacts {
     pub log_end: Offset,
     /// Whether only copiers write to the topic.
     pub is_mirror: bool,
+    /// Whether a merge is about to carry the queue's state over, so that no job may be delivered.
+    pub is_held: bool,
 }
 
 /// The limits of one queue partition. The broker's [`Memory`](crate::Memory) may lower them.

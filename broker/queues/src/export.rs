@@ -153,7 +153,7 @@ impl UnfinishedJobs {
 }
 
 /// The workers of the other cluster cannot acknowledge here, so their locks end.
-fn encode<'a>(
+pub(crate) fn encode<'a>(
     entries: impl Iterator<Item = (&'a Offset, &'a Entry)>,
     preamble: Option<Preamble>,
     history: &History,

@@ -34,6 +34,7 @@ mod history;
 mod keys;
 mod letter;
 mod memory;
+mod merge;
 mod offset_set;
 mod queue;
 mod queue_partition;
@@ -53,6 +54,7 @@ pub use epochs::RestoredEpochs;
 pub use export::{ExportSummary, UnfinishedJobs, export_saves, import_save, truncate_export};
 pub use letter::{Letter, Letters};
 pub use memory::Memory;
+pub use merge::MergedQueue;
 pub use queue::Queue;
 pub use read_batches::ReadBatches;
 pub use request::{

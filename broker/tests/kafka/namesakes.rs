@@ -7,12 +7,13 @@ use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::offset_for_leader_epoch::{
     EpochPartition, EpochTopic, OffsetForLeaderEpochRequest,
 };
+use thalweg_protocol::native::{MergeGroupRequest, MergeStep, MergeTopicRequest};
 use thalweg_protocol::{LeaderEpoch, TopicId};
 use thalweg_test::internal::one_broker::{create, within};
 
 use crate::kafka::client::{CLIENT_ID, KafkaClient};
 use crate::kafka::data::batch;
-use crate::kafka::groups::{commit, committed, offset_fetch, start};
+use crate::kafka::groups::{Member, commit, committed, offset_fetch, start};
 use crate::support::trash::put_into_trash;
 
 /// The committed offset and its leader epoch.
@@ -129,4 +130,58 @@ async fn restore_waits_for_a_consumer_without_a_group() {
         until_async("the topic is restored", async || displace(&admin, id).await).await;
         assert!(bystander.topic(12, "t").await.partitions[0].leader_epoch > LeaderEpoch::new(1));
     }
+}
+
+/// The consumer was disconnected during the restore, so nothing could wait for it.
+#[tokio::test]
+async fn position_in_a_namesake_returns_to_the_restored_start() {
+    let fixture = start().await;
+    let mut client = KafkaClient::connect(&fixture).await;
+    client.produce(7, "t", batch(&["a", "b", "c"])).await;
+    let id = put_into_trash(&fixture.client(), "t").await;
+    create(&fixture.client(), "t", 2, &[]).await;
+    let newer_epoch = client.topic(12, "t").await.partitions[0].leader_epoch;
+    displace(&fixture.client().admin(), id).await.unwrap();
+    assert_eq!(end_of(&mut client, newer_epoch).await, 0);
+    assert!(end_of(&mut client, LeaderEpoch::FIRST).await >= 3);
+}
+
+#[tokio::test]
+async fn fenced_member_cannot_overwrite_a_merged_offset() {
+    let fixture = start().await;
+    let admin = fixture.client().admin();
+    let mut client = KafkaClient::connect(&fixture).await;
+    client.call(8, &commit("g", 7)).await;
+    let topic = put_into_trash(&fixture.client(), "t").await;
+    create(&fixture.client(), "t", 2, &[]).await;
+    let newer = within(admin.describe_topic("t")).await.unwrap().id;
+    let mut member = Member::new(&fixture, "g", 5).await;
+    member.join().await;
+    member.sync(&[]).await;
+    assert_eq!(member.commit(30).await, ErrorCode::NONE);
+
+    let step = async |step, hold| {
+        let request = MergeTopicRequest { topic, newer, step, hold };
+        within(admin.merge_topic(request)).await.unwrap().hold
+    };
+    step(MergeStep::Begin, 0).await;
+    let hold = step(MergeStep::Hold, 0).await;
+    let group = "g".to_owned();
+    let fence = MergeGroupRequest {
+        group,
+        topic,
+        newer,
+        hold,
+        fences_members: true,
+        positions: Vec::new(),
+    };
+    within(admin.merge_group(fence)).await.unwrap();
+    let held = client.call(9, &offset_fetch("g")).await;
+    assert_eq!(
+        held.groups[0].topics[0].partitions[0].error_code,
+        ErrorCode::UNSTABLE_OFFSET_COMMIT
+    );
+    step(MergeStep::Finish, hold).await;
+    assert_eq!(member.commit(31).await, ErrorCode::UNKNOWN_MEMBER_ID);
+    assert_eq!(committed(&mut client, 9, "g").await.0, 7);
 }

@@ -131,6 +131,8 @@ async fn new_cluster_restores_a_topic_from_the_store() {
     let is_trimmed = async || tiers(&client).await.is_some_and(|it| it.local_start.get() > 0);
     until_async("segments leave the disk", is_trimmed).await;
     let topic = put_into_trash(&client, "old").await;
+    let bytes = client.admin().list_trash().await.unwrap()[0].bytes;
+    assert!(bytes >= 100 * 500, "the size lacks the records in the store: {bytes}");
     until_async("a catalog has the deletion", async || has_catalog_with_trash(store.path())).await;
     drop(former);
 

@@ -79,8 +79,11 @@ fn deleted_topic_frees_a_full_disk_despite_the_trash() {
     assert!(has_filled, "vacuous: the disk never became full");
     until_blocking("the disk is full", || machine.get("/readyz").1.contains("read-only"));
 
-    let deleted = machine.run(admin.delete_topic_with(DeleteTopic::new(TOPIC))).unwrap();
-    assert_eq!((deleted.expiry, deleted.is_space_needed), (None, true));
+    for is_trial in [true, false] {
+        let deletion = DeleteTopic::new(TOPIC).validate_only(is_trial);
+        let deleted = machine.run(admin.delete_topic_with(deletion)).unwrap();
+        assert_eq!((deleted.expiry, deleted.is_space_needed), (None, true), "trial: {is_trial}");
+    }
     until_blocking("the broker is ready", || machine.get("/readyz").0 == 200);
     assert!(machine.disk.used_bytes() < CAPACITY_BYTES / 2);
     let purged = "thalweg_trash_purges_total{reason=\"space\"} 1";

@@ -48,13 +48,15 @@ impl DeleteTopic {
 pub struct DeletedTopic {
     /// The time until which the topic can be restored; `None` if the deletion is final.
     pub expiry: Option<TimestampMs>,
-    /// Whether the deletion is final only because a disk needs the space. A validation does not
-    /// find that out.
+    /// Whether the deletion is final only because a disk needs the space. Brokers of release 0.5.0
+    /// do not tell that in a validation.
     pub is_space_needed: bool,
+    /// Whether the user lacks the right to restore the topic.
+    pub is_restore_denied: bool,
 }
 
 impl DeletedTopic {
-    const FINAL: Self = Self { expiry: None, is_space_needed: false };
+    const FINAL: Self = Self { expiry: None, is_space_needed: false, is_restore_denied: false };
 }
 
 /// A deleted topic that can be restored.
@@ -72,10 +74,12 @@ pub struct TrashedTopic {
     pub expiry: Option<TimestampMs>,
     /// Its number of partitions.
     pub partitions: u32,
-    /// The size of all its replicas on the brokers that have responded.
+    /// The size of all its replicas and stored objects, by the brokers that have responded.
     pub bytes: u64,
     /// Whether it is about to be purged, because a disk needs the space.
     pub is_space_needed: bool,
+    /// Whether the user lacks the right to restore it.
+    pub is_restore_denied: bool,
 }
 
 /// The restore of a topic, for [`Admin::restore_topic`].
@@ -141,7 +145,12 @@ impl Admin {
                 Ok(Some((id, Some(expiry)))) if !request.validate_only => {
                     Ok(self.check_space(id, expiry).await)
                 }
-                Ok(Some((_, expiry))) => Ok(DeletedTopic { expiry, ..DeletedTopic::FINAL }),
+                Ok(Some((id, Some(expiry)))) => {
+                    let is_space_needed = self.is_space_needed_for(id).await.unwrap_or(false);
+                    let expiry = (!is_space_needed).then_some(expiry);
+                    Ok(DeletedTopic { expiry, is_space_needed, ..DeletedTopic::FINAL })
+                }
+                Ok(Some((_, None))) => Ok(DeletedTopic::FINAL),
                 Ok(None) if request.purge => Ok(DeletedTopic::FINAL),
                 Ok(None) => {
                     let trash = self.list_trash().await?;
@@ -168,21 +177,34 @@ impl Admin {
     /// Asks the brokers whether they keep a topic that has just gone to the trash.
     async fn check_space(&self, id: TopicId, expiry: TimestampMs) -> DeletedTopic {
         let is_kept = |topic: &TrashedTopic| topic.id == id && !topic.is_space_needed;
-        let is_space_needed = self.list_trash().await.is_ok_and(|trash| !trash.iter().any(is_kept));
-        DeletedTopic { expiry: (!is_space_needed).then_some(expiry), is_space_needed }
+        let trash = self.list_trash().await;
+        let is_space_needed = trash.as_ref().is_ok_and(|trash| !trash.iter().any(is_kept));
+        let is_restore_denied = trash.iter().flatten().any(|topic| topic.is_restore_denied);
+        let expiry = (!is_space_needed).then_some(expiry);
+        DeletedTopic { expiry, is_space_needed, is_restore_denied }
+    }
+
+    /// Whether a broker would purge the live topic with this id right after its deletion, because a
+    /// disk needs the space.
+    pub async fn is_space_needed_for(&self, topic: TopicId) -> Result<bool, AdminError> {
+        let trash = self.collect_trash(Some(topic)).await?;
+        Ok(trash.iter().any(|entry| entry.id == topic && entry.is_space_needed))
     }
 
     /// The deleted topics that can be restored, sorted by name and then by the time of deletion.
     /// Leaves out those whose names the user may not describe.
     pub async fn list_trash(&self) -> Result<Vec<TrashedTopic>, AdminError> {
-        self.collect_trash().await
+        self.collect_trash(None).await
     }
 
-    fn collect_trash(&self) -> BoxFuture<'_, Result<Vec<TrashedTopic>, AdminError>> {
+    fn collect_trash(
+        &self,
+        assumed: Option<TopicId>,
+    ) -> BoxFuture<'_, Result<Vec<TrashedTopic>, AdminError>> {
         Box::pin(async move {
             let mut lists = Vec::new();
             let mut failure = None;
-            for (_, answer) in self.ask_all(&ListTrashRequest {}).await? {
+            for (_, answer) in self.ask_all(&ListTrashRequest { assumed }).await? {
                 match answer {
                     Ok(list) => lists.push(list),
                     // Release 0.4.0 and earlier releases have no trash.
@@ -250,6 +272,9 @@ fn combine(lists: &[ListTrashResponse]) -> Vec<TrashedTopic> {
     let newest = lists.iter().max_by_key(|list| list.metadata_index);
     let entries = newest.into_iter().flat_map(|list| &list.topics);
     let mut topics: HashMap<_, _> = entries.map(|it| (it.topic, without_figures(it))).collect();
+    for topic in topics.values_mut() {
+        topic.is_restore_denied = lists.iter().any(|list| list.is_restore_denied);
+    }
     for entry in lists.iter().flat_map(|list| &list.topics) {
         if let Some(topic) = topics.get_mut(&entry.topic) {
             topic.bytes = topic.bytes.saturating_add(entry.bytes);
@@ -270,5 +295,6 @@ fn without_figures(entry: &TrashEntry) -> TrashedTopic {
         partitions: entry.partitions,
         bytes: 0,
         is_space_needed: false,
+        is_restore_denied: false,
     }
 }

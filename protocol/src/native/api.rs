@@ -193,7 +193,7 @@ apis! {
     /// Deletes a topic, and tells until when that can be undone.
     DeleteTopic(DeleteTopicRequest) = 96, "delete_topic", 0..=0;
     /// The deleted topics that can be restored.
-    ListTrash(ListTrashRequest) = 97, "list_trash", 0..=0;
+    ListTrash(ListTrashRequest) = 97, "list_trash", 0..=1;
     /// Takes a topic out of the trash.
     RestoreTopic(RestoreTopicRequest) = 98, "restore_topic", 0..=0;
     /// Removes a topic from the trash for good.
@@ -208,6 +208,12 @@ apis! {
     CopyOffsets(CopyOffsetsRequest) = 103, "copy_offsets", 0..=1;
     /// The clients that have recently sent records without a schema of their topic.
     DescribeInvalidRecords(DescribeInvalidRecordsRequest) = 104, "describe_invalid_records", 0..=0;
+    /// A step of the merge of a deleted topic with the newer topic of its name.
+    MergeTopic(MergeTopicRequest) = 105, "merge_topic", 0..=0;
+    /// Reads, checks or appends the batches of a merge.
+    MergePartition(MergePartitionRequest) = 106, "merge_partition", 0..=0;
+    /// The positions of a group in both topics of a merge.
+    MergeGroup(MergeGroupRequest) = 107, "merge_group", 0..=0;
 }
 
 message! {

@@ -61,6 +61,7 @@ mod list_jobs;
 mod list_offsets;
 mod list_problems;
 mod list_transactions;
+mod merge;
 mod metadata;
 mod move_replicas;
 mod probe;
@@ -198,6 +199,11 @@ pub use list_offsets::{
 };
 pub use list_problems::{ListProblemsRequest, ListProblemsResponse, ListedProblem};
 pub use list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
+pub use merge::{
+    GroupPosition, MergeAction, MergeGroupRequest, MergeGroupResponse, MergeLog,
+    MergePartitionRequest, MergePartitionResponse, MergeStep, MergeTopicRequest,
+    MergeTopicResponse,
+};
 pub use metadata::{
     BrokerEndpoint, KeyPartitioning, LeaderHint, MetadataRequest, MetadataResponse,
     PartitionMetadata, TopicMetadata,

@@ -36,7 +36,10 @@ message! {
     /// Requests the deleted topics that can be restored. Each broker knows only its own disks, so
     /// ask all brokers.
     #[derive(Copy)]
-    pub struct ListTrashRequest {}
+    pub struct ListTrashRequest {
+        /// A live topic to list as if it had just been deleted.
+        pub assumed: Option<TopicId> where version >= 1,
+    }
 
     /// The topics whose former names the caller may describe, sorted by id.
     pub struct ListTrashResponse {
@@ -45,6 +48,8 @@ message! {
         pub metadata_index: u64,
         /// The topics.
         pub topics: Vec<TrashEntry>,
+        /// Whether the caller lacks the right to restore them.
+        pub is_restore_denied: bool where version >= 1,
     }
 
     /// A topic in the trash.
@@ -59,7 +64,8 @@ message! {
         pub expiry: Option<TimestampMs>,
         /// Its number of partitions.
         pub partitions: u32,
-        /// The size of its replicas on this broker's disks.
+        /// The size of its replicas on this broker's disks, and of the stored objects of the
+        /// partitions that this broker leads.
         pub bytes: u64,
         /// Whether this broker is about to purge it, because a disk needs the space.
         pub is_space_needed: bool,

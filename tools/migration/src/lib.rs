@@ -10,6 +10,8 @@
 //! clusters. The facts that must outlast a copier are stored in the target. Never writes to the
 //! source, keeps a file, or prints.
 //!
+//! A [`Merge`] copies within one cluster, from a newer topic into a deleted topic of the same name.
+//!
 //! The entry points of commands return boxed futures. The body of an `async fn` would be compiled
 //! again in each package that awaits it.
 
@@ -19,6 +21,7 @@ mod context;
 mod copier;
 mod findings;
 mod inventory;
+mod merge;
 mod metrics;
 mod mirrors;
 mod notes;
@@ -40,6 +43,7 @@ mod verify;
 mod way_back;
 
 pub use copier::Copier;
+pub use merge::{Merge, MergeStage};
 pub use metrics::METRICS;
 pub use notes::Notes;
 pub use options::{Choice, CopyOptions, NamePattern, Scope};

@@ -18,7 +18,7 @@ pub struct TrashEntry {
     pub topic: String,
     pub topic_id: String,
     pub partitions: u32,
-    /// The size of all its replicas, on the brokers that have answered.
+    /// The size of all its replicas and stored objects, by the brokers that have answered.
     pub bytes: u64,
     /// The time of the deletion, in ms since 1970.
     pub deleted_at: i64,
@@ -27,7 +27,9 @@ pub struct TrashEntry {
     /// Whether it is about to be purged, because a disk needs the space.
     pub space_needed: bool,
     #[serde(skip)]
-    id: TopicId,
+    pub id: TopicId,
+    #[serde(skip)]
+    is_restore_denied: bool,
 }
 
 /// The names that a restore gives.
@@ -49,6 +51,38 @@ pub struct RestoredTopic {
     pub topic_id: String,
     /// The new name of the newer topic that has had this name, if there was such a topic.
     pub displaced: Option<String>,
+    /// Only if `--merge` has met a newer topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub merged: Option<MergedTopic>,
+    /// Only true with `--dry-run`: nothing has changed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
+}
+
+/// The newer topic whose records a restore appends to the restored topic.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct MergedTopic {
+    pub topic_id: String,
+    /// The number of its committed records.
+    pub records: u64,
+    /// The groups and queues that get records of the newer topic again.
+    pub repeats: Vec<RepeatingGroup>,
+}
+
+/// A group or a queue that repeats records after a merge.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct RepeatingGroup {
+    pub group: String,
+    /// The most records that it repeats. The markers of transactions count, too.
+    pub records: u64,
+}
+
+impl RestoredTopic {
+    /// A restore under the former name, which has met no newer topic.
+    pub fn of(entry: &TrashEntry) -> Self {
+        let TrashEntry { topic, topic_id, .. } = entry.clone();
+        Self { topic, topic_id, displaced: None, merged: None, dry_run: false }
+    }
 }
 
 impl TrashEntry {
@@ -62,6 +96,7 @@ impl TrashEntry {
             expires_at: topic.expiry.map(TimestampMs::get),
             space_needed: topic.is_space_needed,
             id: topic.id,
+            is_restore_denied: topic.is_restore_denied,
         }
     }
 
@@ -169,8 +204,7 @@ pub fn restore<'a>(
             Err(error) => return Err(suggest_another_name(admin, topic, error.into()).await),
         }
         let warnings = displaced.iter().map(|name| displacement_note(topic, name)).collect();
-        let result =
-            RestoredTopic { topic: topic.clone(), topic_id: entry.topic_id.clone(), displaced };
+        let result = RestoredTopic { topic: topic.clone(), displaced, ..RestoredTopic::of(entry) };
         Ok(Warned { result, warnings })
     })
 }
@@ -198,8 +232,19 @@ pub async fn is_taken(admin: &Admin, name: &str) -> bool {
 
 /// The advice for an unknown topic, if the trash has a topic with this former name.
 pub async fn restore_hint(admin: &Admin, name: &str) -> Option<String> {
-    let is_in_trash = list(admin).await.ok()?.iter().any(|entry| entry.topic == name);
-    is_in_trash.then(|| format!("it was deleted; `thalweg trash restore {name}` brings it back"))
+    let entry = list(admin).await.ok()?.into_iter().find(|entry| entry.topic == name)?;
+    Some(format!("it was deleted; {}", way_back(name, entry.is_restore_denied)))
+}
+
+/// Says how a topic in the trash comes back.
+pub fn way_back(name: &str, is_restore_denied: bool) -> String {
+    if is_restore_denied {
+        format!(
+            "you may not restore it; ask an administrator to run `thalweg trash restore {name}`"
+        )
+    } else {
+        format!("`thalweg trash restore {name}` brings it back")
+    }
 }
 
 /// Replaces the advice to create an unknown topic, if that topic can be restored.

@@ -24,13 +24,12 @@ pub(crate) const OTHER_DEAD_LETTERS: &str =
     "name another topic with --dead-letter-topic, or drop dead records with --no-dead-letters";
 pub(crate) const SKIP_LOCKED: &str = "take the job from it with --force";
 pub(crate) const SKIP_WITHOUT_LETTER: &str = "if that is meant, skip with --no-dead-letter";
-pub(crate) const NAME_TAKEN: &str =
-    "give the restored topic another name with --as NAME, or the newer one with --displace NAME";
+pub(crate) const NAME_TAKEN: &str = "join both topics with --merge, or give the restored topic another name with --as NAME, or the newer one with --displace NAME";
 
 const HTTP_FORMS: &[(&str, &str)] = &[
     (
         NAME_TAKEN,
-        "give the restored topic another name with `as`, or the newer one with `displace`",
+        "join both topics with `thalweg trash restore --merge`, or give the restored topic another name with `as`, or the newer one with `displace`",
     ),
     (SKIP_LOCKED, "take the job from it with force"),
     (SKIP_WITHOUT_LETTER, "if that is meant, skip with no_dead_letter"),

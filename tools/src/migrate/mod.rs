@@ -13,3 +13,4 @@ mod status;
 mod verify;
 
 pub(crate) use command::MigrateArgs;
+pub(crate) use progress::StatusLine;

@@ -13,10 +13,10 @@ use crate::stderr::note;
 pub(super) const REDRAW: Duration = Duration::from_millis(500);
 
 /// Without a terminal it shows nothing. Dropping it removes the line.
-pub(super) struct StatusLine(ProgressBar);
+pub(crate) struct StatusLine(ProgressBar);
 
 impl StatusLine {
-    pub(super) fn new(console: &Console) -> Self {
+    pub(crate) fn new(console: &Console) -> Self {
         let is_watched = console.errors_are_terminal();
         let bar = if is_watched { ProgressBar::new_spinner() } else { ProgressBar::hidden() };
         if let Ok(style) = ProgressStyle::with_template("{spinner} {wide_msg}") {
@@ -25,7 +25,7 @@ impl StatusLine {
         Self(bar)
     }
 
-    pub(super) fn show(&self, text: String) {
+    pub(crate) fn show(&self, text: String) {
         self.0.set_message(text);
         self.0.tick();
     }

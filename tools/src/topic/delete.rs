@@ -10,7 +10,7 @@ use thalweg_operations::read::KeepFrom;
 use thalweg_operations::topics::{
     self, DeletionOptions, DeletionPreview, RecordCount, TopicDeletion,
 };
-use thalweg_operations::values;
+use thalweg_operations::{trash, values};
 
 use crate::complete;
 use crate::confirm::{agree, ask, can_ask, confirm};
@@ -107,7 +107,8 @@ impl DeleteArgs {
         console.flush()?;
         console.note(&deletion.outlook());
         if deletion.expires_at.is_some() && !self.dry_run {
-            console.note(&format!("  hint: `thalweg trash restore {topic}` brings it back"));
+            console
+                .note(&format!("  hint: {}", trash::way_back(topic, deletion.is_restore_denied)));
         }
         Ok(())
     }

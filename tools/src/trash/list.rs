@@ -11,7 +11,7 @@ use crate::table::Table;
 /// Options of `thalweg trash list`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "The size counts all replicas. A disk that fills up purges topics before they expire."
+    after_help = "The size counts all replicas, and the objects in the store. A disk that fills up purges topics before they expire."
 )]
 pub(crate) struct ListArgs {
     #[command(flatten)]

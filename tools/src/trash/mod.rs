@@ -4,6 +4,7 @@
 
 mod command;
 mod list;
+mod merge;
 mod purge;
 mod restore;
 

@@ -2,23 +2,36 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_client::Admin;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::topics;
-use thalweg_operations::trash::{self, RestoreNames, RestoredTopic};
+use thalweg_operations::trash::{self, RestoreNames, RestoredTopic, TrashEntry};
+use thalweg_operations::{FailureKind, Warned, topics, values};
 
+use super::merge::merge;
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
+use crate::signals::EndSignals;
+
+/// The number of topics in a row for which the cluster may be unavailable. Each waits for a timeout.
+const UNAVAILABLE_MAX: usize = 3;
 
 /// Options of `thalweg trash restore`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "If a newer topic has the name, choose --as or --displace. Before --displace, stop the producers and consumers of the newer topic."
+    after_help = "If a newer topic has the name, choose --merge, --as or --displace. Before --displace, stop the producers and consumers of the newer topic. With a pattern, the command restores all topics that it can, and fails if others remain."
 )]
 pub(crate) struct RestoreArgs {
     /// The topic's former name, or its id; 'payments.*' stands for all topics with this prefix
     #[arg(add = ArgValueCandidates::new(complete::trashed_topics))]
     topic: String,
+    /// Append the records of a newer topic that has taken the name, and replace it while its
+    /// clients run
+    #[arg(long, conflicts_with_all = ["name", "displace"])]
+    merge: bool,
+    /// Only check the merge, and say which groups would repeat records
+    #[arg(long, requires = "merge", conflicts_with_all = ["name", "displace"])]
+    dry_run: bool,
     /// Restore the topic under this other name
     #[arg(long = "as", value_name = "NAME")]
     name: Option<String>,
@@ -31,34 +44,107 @@ pub(crate) struct RestoreArgs {
 
 impl RestoreArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let names = RestoreNames { name: self.name, displace: self.displace };
-        if topics::is_pattern(&self.topic) && (names.name.is_some() || names.displace.is_some()) {
+        let is_pattern = topics::is_pattern(&self.topic);
+        if is_pattern && (self.name.is_some() || self.displace.is_some()) {
             return Err(Failure::usage("--as and --displace need one topic, not a pattern"));
         }
         let admin = self.connect.client()?.admin();
         let entries = trash::select(&admin, &self.topic).await?;
-        trash::refuse_namesakes(&entries)?;
-        for entry in &entries {
-            let restored = trash::restore(&admin, entry, &names).await?;
-            print(console, &entry.topic, &restored.result)?;
-            console.flush()?;
-            for warning in &restored.warnings {
-                console.note(warning);
+        // An interrupted merge must let the producers write again.
+        let mut signals = self.merge.then(EndSignals::watch).transpose()?;
+        let mut rest = Vec::new();
+        let mut unavailable = 0;
+        for namesakes in entries.chunk_by(|first, second| first.topic == second.topic) {
+            let name = &namesakes[0].topic;
+            if unavailable == UNAVAILABLE_MAX
+                || signals.as_ref().is_some_and(EndSignals::has_arrived)
+            {
+                rest.push(name.as_str());
+                continue;
+            }
+            match self.restore(&admin, namesakes, signals.as_mut(), console).await {
+                Ok(restored) => {
+                    unavailable = 0;
+                    print(console, name, &restored)?;
+                }
+                Err(failure) if !is_pattern => return Err(failure),
+                Err(failure) => {
+                    let is_unavailable = failure.kind() == FailureKind::Unavailable;
+                    unavailable = if is_unavailable { unavailable + 1 } else { 0 };
+                    console
+                        .note(&format!("topic {name} stays in the trash: {}", failure.into_text()));
+                    rest.push(name.as_str());
+                }
             }
         }
-        Ok(())
+        if rest.is_empty() {
+            return Ok(());
+        }
+        let text = format!(
+            "{} could not be restored: {}",
+            values::count(rest.len(), "topic"),
+            rest.join(", ")
+        );
+        Err(Failure::new(FailureKind::Conflict, text))
+    }
+
+    /// Restores the deleted topic of one name. A merge has `signals`.
+    async fn restore(
+        &self,
+        admin: &Admin,
+        namesakes: &[TrashEntry],
+        signals: Option<&mut EndSignals>,
+        console: &Console,
+    ) -> Result<Warned<RestoredTopic>, Failure> {
+        trash::refuse_namesakes(namesakes)?;
+        let entry = &namesakes[0];
+        let mut result = RestoredTopic { dry_run: self.dry_run, ..RestoredTopic::of(entry) };
+        match signals {
+            Some(signals) if trash::is_taken(admin, &entry.topic).await => {
+                result.merged = Some(merge(admin, entry, self.dry_run, signals, console).await?);
+            }
+            _ if self.dry_run => {}
+            _ => {
+                let names =
+                    RestoreNames { name: self.name.clone(), displace: self.displace.clone() };
+                return trash::restore(admin, entry, &names).await;
+            }
+        }
+        Ok(Warned { result, warnings: Vec::new() })
     }
 }
 
-fn print(console: &mut Console, former: &str, restored: &RestoredTopic) -> Result<(), Failure> {
+fn print(
+    console: &mut Console,
+    former: &str,
+    restored: &Warned<RestoredTopic>,
+) -> Result<(), Failure> {
     if console.is_json() {
-        return console.json(restored);
-    }
-    let RestoredTopic { topic, displaced, .. } = restored;
-    if topic == former {
-        console.line(&format!("restored topic {topic}"))?;
+        console.json(&restored.result)?;
     } else {
-        console.line(&format!("restored topic {former} as {topic}"))?;
+        print_lines(console, former, &restored.result)?;
+    }
+    console.flush()?;
+    for warning in &restored.warnings {
+        console.note(warning);
+    }
+    Ok(())
+}
+
+fn print_lines(
+    console: &mut Console,
+    former: &str,
+    restored: &RestoredTopic,
+) -> Result<(), Failure> {
+    let RestoredTopic { topic, displaced, merged, dry_run, .. } = restored;
+    let done = if *dry_run { "could restore" } else { "restored" };
+    if let Some(merged) = merged {
+        let records = values::count(merged.records, "record");
+        console.line(&format!("{done} topic {topic}, with {records} of the newer topic"))?;
+    } else if topic == former {
+        console.line(&format!("{done} topic {topic}"))?;
+    } else {
+        console.line(&format!("{done} topic {former} as {topic}"))?;
     }
     if let Some(displaced) = displaced {
         console.line(&format!("renamed the newer topic {topic} to {displaced}"))?;

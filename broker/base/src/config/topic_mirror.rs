@@ -15,6 +15,9 @@ pub enum MirrorState {
     Mirror,
     /// Batches of earlier leader epochs have the producers of the source.
     Promoted { end_epoch: LeaderEpoch },
+    /// A merge copies the topic's last records, so only open transactions write. No setting gives
+    /// this state. The number of a hold is never 0.
+    Held { hold: u64 },
 }
 
 /// The values of `mirror.*`.
@@ -42,7 +45,7 @@ impl MirrorSettings {
     pub fn initial_epoch(self) -> LeaderEpoch {
         match self.state {
             MirrorState::Promoted { end_epoch } => end_epoch,
-            MirrorState::Never | MirrorState::Mirror => {
+            MirrorState::Never | MirrorState::Mirror | MirrorState::Held { .. } => {
                 self.first_epoch.unwrap_or(LeaderEpoch::FIRST)
             }
         }

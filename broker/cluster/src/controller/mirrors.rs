@@ -74,7 +74,9 @@ pub(crate) fn promote(
     let topic =
         image.topic_named(name).ok_or_else(|| Refusal::UnknownTopic { name: name.to_owned() })?;
     match topic.mirror().state {
-        MirrorState::Never => return Err(Refusal::NotMirror { name: topic.name.clone() }),
+        MirrorState::Never | MirrorState::Held { .. } => {
+            return Err(Refusal::NotMirror { name: topic.name.clone() });
+        }
         MirrorState::Promoted { end_epoch } => return Ok((Vec::new(), end_epoch)),
         MirrorState::Mirror => {}
     }

@@ -17,6 +17,7 @@ mod group_configs;
 mod heads;
 mod isr;
 mod manual_placement;
+mod merge;
 mod mirrors;
 mod move_requests;
 mod moves;
@@ -50,6 +51,7 @@ pub use brokers::{CreatedReplica, ReplicaReport};
 pub use election::is_healthy;
 pub use heads::{Extension, StartRaise};
 pub use isr::{IsrChange, IsrMember, RemovalReason};
+pub use merge::MergeChange;
 pub use move_requests::{MoveAction, MoveOrder};
 pub use moves::{MoveWait, check_finish};
 pub use new_cluster::plan_new_cluster;
@@ -84,6 +86,7 @@ pub(crate) use heads::{
     report_store, restart_uploads, suspect,
 };
 pub(crate) use isr::change_isr;
+pub(crate) use merge::change_merge;
 pub(crate) use mirrors::promote;
 pub(crate) use move_requests::{finish_moves, move_replicas};
 pub(crate) use plan::Plan;

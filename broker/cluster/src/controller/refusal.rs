@@ -46,6 +46,8 @@ pub enum Refusal {
         "another topic has the name {name} now: restore the deleted topic under another name, or displace the other topic"
     )]
     NameTaken { name: TopicName },
+    #[error("topic {name} cannot be merged: {reason}")]
+    Merge { name: TopicName, reason: String },
     /// The topic belongs to the brokers.
     #[error("topic {name} is internal: it cannot be {action}")]
     Internal {
@@ -396,6 +398,7 @@ impl Refusal {
             | Self::TooManyAclsRemoved { .. }
             | Self::OutdatedCatalog { .. }
             | Self::Attach { .. }
+            | Self::Merge { .. }
             | Self::Election { .. } => ErrorCode::InvalidRequest,
             Self::OldRelease { .. } | Self::OldBroker { .. } | Self::NotUpgraded { .. } => {
                 ErrorCode::UnsupportedVersion

@@ -59,7 +59,7 @@ pub(crate) fn put_into_trash(
     let renamed = TopicRenamed {
         topic: id,
         name: name_in_trash(&topic.name, id),
-        trashed: Some(Trashed { name: topic.name.clone(), deleted: now, expiry }),
+        trashed: Some(Trashed { name: topic.name.clone(), deleted: now, expiry, merge: None }),
     };
     Ok((vec![renamed.into()], Deletion { topic: id, expiry }))
 }

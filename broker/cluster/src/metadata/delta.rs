@@ -30,12 +30,19 @@ impl Delta {
                 (Some(topic), None) => delta.partitions_deleted.extend(topic.partition_ids()),
                 (None, None) => {}
             }
+            // The leaders of the newer topic obey the hold in the mark of the deleted topic.
+            let merges = [changed.old, changed.new].map(|topic| topic.and_then(|it| it.merge()));
+            if merges[0] != merges[1] {
+                let newer = merges.iter().flatten().filter_map(|merge| new.topic(merge.newer));
+                delta.partitions_changed.extend(newer.flat_map(|topic| topic.partition_ids()));
+            }
         }
         delta
     }
 
     fn topic_changed(&mut self, before: &Arc<Topic>, topic: &Arc<Topic>) {
-        if before.configs != topic.configs || before.name != topic.name {
+        let has_other_merge = before.merge().is_some() != topic.merge().is_some();
+        if before.configs != topic.configs || before.name != topic.name || has_other_merge {
             self.configs_changed.push(Arc::clone(topic));
         }
         let changed = topic.partitions.iter().filter(|partition| {

@@ -30,7 +30,7 @@ use super::producer_owners::ProducerOwners;
 use super::request_id::{AnsweredRequest, RequestId};
 use super::sickness::Sickness;
 use super::tiering::Tiering;
-use super::trashed::Trashed;
+use super::trashed::{TopicMerge, Trashed};
 use super::voters::Voters;
 use crate::access::Access;
 
@@ -362,6 +362,11 @@ impl Topic {
         self.trashed.is_some()
     }
 
+    /// The merge that appends to this topic in the trash.
+    pub fn merge(&self) -> Option<TopicMerge> {
+        self.trashed.as_ref()?.merge
+    }
+
     /// The name by which clients and ACLs know it, or knew it before it went to the trash.
     pub fn public_name(&self) -> &TopicName {
         self.trashed.as_ref().map_or(&self.name, |trashed| &trashed.name)
@@ -646,7 +651,7 @@ impl Image {
 
     /// The lowest leader epoch that a partition of `topic` may have under this name: above the
     /// epochs of all other topics that have had the name. `former_names.rs` has the reason.
-    pub(crate) fn leader_epoch_min(&self, name: &TopicName, topic: TopicId) -> LeaderEpoch {
+    pub fn leader_epoch_min(&self, name: &TopicName, topic: TopicId) -> LeaderEpoch {
         let others = self.trashed_named(name.as_str()).filter(|other| other.id != topic);
         let in_trash = others.map(|other| other.highest_leader_epoch()).max();
         let highest = in_trash.max(self.former_names.highest_epoch(name));
@@ -701,6 +706,22 @@ impl Image {
     /// The topic with this id, unless it is in the trash.
     pub fn live_topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
         self.topic(id).filter(|topic| !topic.is_trashed())
+    }
+
+    /// If a merge holds the topic with this id, the deleted topic of that merge and the number of
+    /// the hold.
+    pub fn hold_of(&self, newer: TopicId) -> Option<(TopicId, u64)> {
+        let deleted = self.topics.merging_with(newer)?;
+        Some((deleted.id, deleted.merge()?.hold?))
+    }
+
+    /// Who may write to the topic. A deleted topic accepts the copies of its merge as a mirror does.
+    pub fn writers_of(&self, topic: &Topic) -> MirrorState {
+        match self.hold_of(topic.id) {
+            _ if topic.merge().is_some() => MirrorState::Mirror,
+            Some((_, hold)) => MirrorState::Held { hold },
+            None => topic.mirror().state,
+        }
     }
 
     /// Whether the topic with this id is in the trash.

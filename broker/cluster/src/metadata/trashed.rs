@@ -3,7 +3,7 @@
 //! A deletion renames a topic and marks it. Its id, settings and replicas stay, so it replicates on
 //! until it is restored under a name, or purged with all its records.
 
-use thalweg_protocol::{TimestampMs, TopicId, TopicName};
+use thalweg_protocol::{LeaderEpoch, TimestampMs, TopicId, TopicName};
 
 use super::field::fields;
 
@@ -19,8 +19,20 @@ fields! {
         pub name: TopicName,
         pub deleted: TimestampMs,
         /// The time after which the topic is purged. With `None`, only a request purges it: the
-        /// metadata may be older than a restore of the topic.
+        /// metadata may be older than a restore of the topic, or a merge has begun.
         pub expiry: Option<TimestampMs>,
+        pub merge: Option<TopicMerge> = since 8 else None,
+    }
+
+    /// The state of a *merge*, which appends the records of a newer topic of the same name to a
+    /// topic in the trash, and then restores that topic.
+    #[derive(Copy)]
+    pub struct TopicMerge {
+        pub newer: TopicId,
+        /// The batches from this leader epoch on are copies.
+        pub first_epoch: LeaderEpoch,
+        /// Set while the newer topic is stopped: the index of the entry that has begun the hold.
+        pub hold: Option<u64>,
     }
 }
 

@@ -155,7 +155,7 @@ impl ClassicGroups<'_> {
     }
 
     /// Removes a member that has left or expired. The others must join again.
-    pub(super) fn remove_member(&mut self, group: &Name, id: &Name) {
+    pub(crate) fn remove_member(&mut self, group: &Name, id: &Name) {
         let Some(classic) = self.groups.table.get_mut(group).map(|group| &mut group.classic) else {
             return;
         };

@@ -12,7 +12,7 @@
 //! The state of the mirror changes with the leader epoch, under the `log` lock. So no copied batch
 //! follows a seal of the promotion, and no batch of ours precedes it.
 
-use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use thalweg_base::config::MirrorState;
@@ -68,11 +68,17 @@ pub struct MirrorEnds {
 pub(crate) struct PublishedMirrorState {
     is_mirror: AtomicBool,
     end_epoch: AtomicI32,
+    /// 0 without a hold.
+    hold: AtomicU64,
 }
 
 impl PublishedMirrorState {
     pub(crate) fn new(state: MirrorState) -> Self {
-        let published = Self { is_mirror: AtomicBool::default(), end_epoch: AtomicI32::default() };
+        let published = Self {
+            is_mirror: AtomicBool::default(),
+            end_epoch: AtomicI32::default(),
+            hold: AtomicU64::default(),
+        };
         published.set(state);
         published
     }
@@ -80,14 +86,22 @@ impl PublishedMirrorState {
     pub(crate) fn set(&self, state: MirrorState) {
         let end_epoch = match state {
             MirrorState::Promoted { end_epoch } => end_epoch,
-            MirrorState::Never | MirrorState::Mirror => LeaderEpoch::UNCHECKED,
+            MirrorState::Never | MirrorState::Mirror | MirrorState::Held { .. } => {
+                LeaderEpoch::UNCHECKED
+            }
         };
+        let hold = if let MirrorState::Held { hold } = state { hold } else { 0 };
+        self.hold.store(hold, Ordering::Release);
         self.end_epoch.store(end_epoch.get(), Ordering::Release);
         self.is_mirror.store(state == MirrorState::Mirror, Ordering::Release);
     }
 
     pub(crate) fn is_mirror(&self) -> bool {
         self.is_mirror.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn hold(&self) -> Option<u64> {
+        Some(self.hold.load(Ordering::Acquire)).filter(|hold| *hold != 0)
     }
 
     /// The epoch that the promotion has started, or -1.

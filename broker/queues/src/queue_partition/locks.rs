@@ -71,7 +71,7 @@ struct Failure<'a> {
 impl QueuePartition {
     /// The number of further records that may be locked.
     pub(super) fn lock_room(&self, settings: &GroupSettings) -> usize {
-        let locks_max = if settings.is_paused { 0 } else { settings.locks_max };
+        let locks_max = if settings.is_paused || self.log.is_held { 0 } else { settings.locks_max };
         usize::from(locks_max).saturating_sub(self.backlog.entries.index().locked)
     }
 

@@ -142,6 +142,7 @@ impl Logs for Log {
             knows_high_watermark: true,
             log_end: Offset::new(self.end()),
             is_mirror: self.is_mirror,
+            is_held: false,
         })
     }
 

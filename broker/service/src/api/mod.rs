@@ -17,6 +17,7 @@
 //! - `groups/`, `transactions/`: the requests to coordinators
 //! - `queues/`: receiving from a queue, the operators' commands for its jobs, its start offsets and
 //!   its export
+//! - `merge/`: the steps that join a deleted topic and the newer topic of its name
 //! - `mirrors/`: the appends, commits and promotions of copiers
 //! - `registry/`: the calls of the schema registry, the rights on subjects, and the creation of
 //!   `_schemas`
@@ -43,6 +44,7 @@ mod in_pool;
 pub mod init_producer;
 mod internal;
 pub mod logs;
+mod merge;
 pub mod metadata;
 pub mod mirrors;
 mod named_topics;

@@ -25,6 +25,7 @@ pub struct NamesakeReaders {
 #[derive(Debug)]
 struct NamesakesRead {
     client: String,
+    client_id: Arc<str>,
     /// The topic that the connection has last read under each name.
     topics: HashMap<TopicName, TopicId>,
 }
@@ -45,6 +46,13 @@ impl NamesakeReaders {
         let by_number = self.by_number.locked();
         by_number.values().find(reads_other).map(|read| read.client.clone())
     }
+
+    /// The client id of each connection that has a position in this topic.
+    pub(super) fn client_ids(&self, topic: TopicId) -> Vec<String> {
+        let by_number = self.by_number.locked();
+        let readers = by_number.values().filter(|read| read.topics.values().any(|id| *id == topic));
+        readers.map(|read| read.client_id.to_string()).collect()
+    }
 }
 
 impl NamesakeReader {
@@ -64,7 +72,11 @@ impl NamesakeReader {
         let number =
             self.number.get_or_init(|| self.all.next_number.fetch_add(1, Ordering::Relaxed));
         let mut by_number = self.all.by_number.locked();
-        let new = || NamesakesRead { client: view.client(), topics: HashMap::new() };
+        let new = || NamesakesRead {
+            client: view.client(),
+            client_id: view.client_id(),
+            topics: HashMap::new(),
+        };
         let topics = &mut by_number.entry(*number).or_insert_with(new).topics;
         if !view.is_name_of_trashed(topic.name.as_str()) {
             topics.remove(&topic.name);

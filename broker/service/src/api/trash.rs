@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::{
     ListTrashRequest, ListTrashResponse, PurgeTopicRequest, RestoreTopicRequest, TrashEntry,
 };
-use thalweg_protocol::{ErrorCode, TopicId};
+use thalweg_protocol::{ErrorCode, TopicId, TopicPartition};
 use tokio::time::Instant;
 
 use super::audit::{AuditedChanges, Effect, Intent};
@@ -17,8 +18,11 @@ use super::topics::wait_for_image;
 use super::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started, Verdict,
 };
-use crate::cluster::request::RestoreTopic;
-use crate::cluster::{Image, Purge, PurgeReason, Refusal, RestoreOrder, Topic, Trashed};
+use crate::cluster::request::{RestoreTopic, TrashTopics};
+use crate::cluster::{
+    ControllerRequest, Image, Purge, PurgeReason, Refusal, RestoreOrder, Topic, TopicSelector,
+    Trashed,
+};
 use crate::coordinator::{self, Answer, DescribedGroup};
 use crate::replication::{measure_trash, purge_detail};
 
@@ -29,17 +33,20 @@ impl Call for ListTrashRequest {
         let view = guard.view();
         Ok(Permit::whole().amended(move |response: &mut ListTrashResponse| {
             response.topics.retain(|topic| view.shows(&topic.name));
+            response.is_restore_denied = !view.allows(Operation::Alter, Resource::Cluster);
         }))
     }
 
     fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Self::Response> {
         let partitions = services.metadata.image().partition_count();
-        answer_all(services, partitions, |services| Ok(list(services)))
+        answer_all(services, partitions, move |services| Ok(list(services, self.assumed)))
     }
 }
 
-fn list(services: &Services) -> ListTrashResponse {
-    let image = services.metadata.image();
+fn list(services: &Services, assumed: Option<TopicId>) -> ListTrashResponse {
+    let current = services.metadata.image();
+    let after_deletion = assumed.and_then(|id| after_deletion(services, &current, id));
+    let image = after_deletion.map_or_else(|| Arc::clone(&current), Arc::new);
     let disks = measure_trash(&services.table, &image);
     let purges = services.purger.due_on(&image, &disks, false);
     let due: BTreeSet<_> = purges.iter().map(|purge| purge.topic).collect();
@@ -49,11 +56,34 @@ fn list(services: &Services) -> ListTrashResponse {
         deleted: trashed.deleted,
         expiry: trashed.expiry,
         partitions: count(topic.partitions.len()),
-        bytes: disks.iter().filter_map(|disk| disk.bytes.get(&topic.id)).sum(),
+        bytes: disks.iter().filter_map(|disk| disk.bytes.get(&topic.id)).sum::<u64>()
+            + stored_bytes(services, &image, topic),
         is_space_needed: due.contains(&topic.id),
     };
     let topics = image.trash().map(entry).collect();
-    ListTrashResponse { metadata_index: image.index().get(), topics }
+    ListTrashResponse { metadata_index: current.index().get(), topics, is_restore_denied: false }
+}
+
+/// The metadata after the deletion of a topic; `None` if the deletion would be refused.
+fn after_deletion(services: &Services, image: &Image, id: TopicId) -> Option<Image> {
+    let topics = vec![TopicSelector::Id { id }];
+    let request = ControllerRequest::from(TrashTopics { topics, now: services.clock.stamp() });
+    let (records, _) = request.plan(image, &services.purger.rules, &mut || 0).ok()?;
+    image.with_entry(image.index().next(), image.term(), &records).ok()
+}
+
+/// The size in the store of the topic's partitions that this broker leads. Until a leader has
+/// measured a partition, the size includes its expired objects.
+fn stored_bytes(services: &Services, image: &Image, topic: &Topic) -> u64 {
+    let report = services.tiering.locked();
+    let is_led = |id: &TopicPartition| {
+        image.partition(*id).is_some_and(|it| it.leader == services.table.me())
+    };
+    let size = |id| {
+        let uploaded_bytes = image.tiering().head(id)?.uploaded_bytes;
+        Some(report.remote_bytes.get(&id).copied().unwrap_or(uploaded_bytes))
+    };
+    topic.partition_ids().filter(is_led).filter_map(size).sum()
 }
 
 impl Call for RestoreTopicRequest {

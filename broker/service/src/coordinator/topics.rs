@@ -67,6 +67,10 @@ impl Topics for ImageTopics {
         self.table.has_lost_metadata()
     }
 
+    fn hold_of(&self, id: TopicId) -> Option<(TopicId, u64)> {
+        self.image.hold_of(id)
+    }
+
     fn is_mirror(&self, id: TopicId) -> bool {
         self.image.topic(id).is_some_and(|topic| topic.is_mirror())
     }

@@ -50,6 +50,7 @@ impl Logs for LedLogs<'_> {
                 knows_high_watermark,
                 log_end,
                 is_mirror: topic.is_some_and(|topic| topic.is_mirror()),
+                is_held: partition.hold().is_some(),
             })
         };
         let facts = self.table.ask(at, facts).map_err(|error| api_error(&error))?;

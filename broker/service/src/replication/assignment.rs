@@ -83,7 +83,8 @@ impl AssignmentOptions {
         }
         let mut settings = Settings::new(&self.config, &config);
         settings.log.priority = write_priority(topic);
-        if self.table.has_lost_metadata() && !topic.internal {
+        // A merge reads its copies back.
+        if self.table.has_lost_metadata() && !topic.internal || topic.merge().is_some() {
             settings.keep_all_records();
         }
         settings
@@ -378,7 +379,7 @@ impl Assignment {
                 insync_replicas_min: wanted.topic.insync_replicas_min(),
                 awaits_sync: entry.awaits_sync,
                 unclean_epoch: entry.unclean_epoch,
-                mirror: wanted.topic.mirror().state,
+                mirror: wanted.writers,
             };
             (partition.lead(&leadership, now), BrokerId::NONE)
         } else {

@@ -39,6 +39,7 @@ mod fetchers;
 mod figures;
 mod halt;
 mod healer;
+mod holds;
 mod inbox;
 mod isr_reporter;
 mod isr_requests;

@@ -10,6 +10,7 @@ use thalweg_protocol::access::Operation;
 use thalweg_storage::LogDir;
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::holds::HoldAges;
 use super::usage::empty_disk;
 use crate::auth::{Audit, AuditEvent, AuditOutcome, Resource};
 use crate::base::{Clock, Outage, run_blocking};
@@ -71,8 +72,10 @@ impl Purger {
         let outage = Outage::default();
         // Lost changes may have restored a topic that this metadata has in the trash.
         let mut is_outdated = self.table.has_lost_metadata() && self.metadata.image().has_trash();
+        let mut holds = HoldAges::default();
         loop {
             sleep(INTERVAL).await;
+            self.release_overdue(&mut holds).await;
             let round = if is_outdated {
                 let keep = KeepTrash { broker: self.table.me() };
                 self.metadata.execute(keep, REQUEST_TIMEOUT).await
@@ -87,6 +90,16 @@ impl Purger {
                 Err(error) => {
                     thalweg_base::warn_or_debug!(outage.failed(), %error, "cannot purge the trash yet");
                 }
+            }
+        }
+    }
+
+    /// Every broker does this, so a new controller delays no release. A failure is tried again.
+    async fn release_overdue(&self, holds: &mut HoldAges) {
+        for release in holds.overdue(&self.metadata.image(), Instant::now()) {
+            let id = release.newer;
+            if self.metadata.execute(release, REQUEST_TIMEOUT).await.is_ok() {
+                tracing::warn!(%id, "a merge has not finished, so its newer topic takes writes again; repeat the merge");
             }
         }
     }

@@ -11,6 +11,7 @@ mod find;
 mod frames;
 mod groups;
 mod log_ends;
+mod merge;
 mod mirrors;
 mod moves;
 mod peers;

@@ -189,12 +189,36 @@ fn topics() -> Vec<Row> {
             validate_only: false,
         })
         .or((Delete, Cluster)),
-        native(&[(Describe, Topic)], |_| n::ListTrashRequest {}).refusal(Refusal::Omission),
+        native(&[(Describe, Topic)], |_| n::ListTrashRequest { assumed: None })
+            .refusal(Refusal::Omission),
         native(&[(Alter, Cluster)], |it| n::RestoreTopicRequest {
             topic: it.id,
             name: None,
             displaced_name: None,
             check_groups_only: false,
+        }),
+        native(&[(Alter, Cluster)], |it| n::MergeTopicRequest {
+            topic: it.id,
+            newer: it.id,
+            step: n::MergeStep::Release,
+            hold: 0,
+        }),
+        native(&[(Alter, Cluster)], |it| n::MergePartitionRequest {
+            topic: it.id,
+            partition: FIRST,
+            newer: it.id,
+            action: n::MergeAction::Describe,
+            offset: Offset::NONE,
+            end: Offset::NONE,
+            batches: Bytes::new(),
+        }),
+        native(&[(Alter, Cluster)], |it| n::MergeGroupRequest {
+            group: it.group,
+            topic: it.id,
+            newer: it.id,
+            hold: 0,
+            fences_members: false,
+            positions: Vec::new(),
         }),
         native(&[(Delete, Topic)], |it| n::PurgeTopicRequest { topic: it.trashed })
             .or((Delete, Cluster))

@@ -1,6 +1,6 @@
 //! The commands that have verdicts.
 
-use super::{attach, backup, promote, redrive, rescue, verify, way_back};
+use super::{attach, backup, merge, promote, redrive, rescue, verify, way_back};
 use crate::Code;
 
 /// The codes of one command.
@@ -15,6 +15,7 @@ pub const COMMANDS: &[Command] = &[
     Command { name: "remote attach", codes: attach::ALL },
     Command { name: "backup create", codes: backup::ALL },
     Command { name: "queue redrive", codes: redrive::ALL },
+    Command { name: "trash restore", codes: merge::ALL },
     Command { name: "migrate verify", codes: verify::ALL },
     Command { name: "migrate promote", codes: promote::ALL },
     Command { name: "migrate rescue", codes: rescue::ALL },

@@ -7,6 +7,7 @@
 pub mod attach;
 pub mod backup;
 mod commands;
+pub mod merge;
 pub mod promote;
 pub mod redrive;
 pub mod rescue;

@@ -25,6 +25,8 @@ const TRASH_SINCE: u16 = 7;
 
 const FINAL: &str = "The deletion is final.";
 
+const FINAL_FOR_SPACE: &str = "The deletion is final, because a disk needs the space.";
+
 const NOTHING_FREED: &str = "note: nothing was freed. Deleted records take space until their whole \
                              segment is deleted, or the disk is full";
 
@@ -59,6 +61,8 @@ pub struct TopicDeletion {
     pub expires_at: Option<i64>,
     /// Whether the deletion is final only because a disk needs the space.
     pub space_needed: bool,
+    #[serde(skip)]
+    pub is_restore_denied: bool,
 }
 
 impl TopicDeletion {
@@ -70,16 +74,14 @@ impl TopicDeletion {
                 timestamp::print(expiry),
                 values::distance(expiry)
             ),
-            None if self.space_needed => {
-                "The deletion is final, because a disk needs the space.".to_owned()
-            }
+            None if self.space_needed => FINAL_FOR_SPACE.to_owned(),
             None => FINAL.to_owned(),
         }
     }
 }
 
-/// Says by the topic's settings whether its deletion could be undone; `None` if that is unknown.
-/// Unlike the trial of a deletion, this leaves no request to delete in the audit log.
+/// Says by the topic's settings and the disks whether its deletion could be undone; `None` if that
+/// is unknown. Unlike the trial of a deletion, this leaves no request to delete in the audit log.
 pub async fn deletion_outlook(admin: &Admin, topic: &DescribedTopic) -> Option<String> {
     if admin.describe_cluster().await.ok()?.metadata_version < TRASH_SINCE {
         return Some(FINAL.to_owned());
@@ -87,6 +89,9 @@ pub async fn deletion_outlook(admin: &Admin, topic: &DescribedTopic) -> Option<S
     let setting = topic.configs.iter().find(|config| config.key == TRASH_MS)?;
     if setting.value == "0" {
         return Some(FINAL.to_owned());
+    }
+    if admin.is_space_needed_for(topic.id).await.ok()? {
+        return Some(FINAL_FOR_SPACE.to_owned());
     }
     Some(format!(
         "The deletion can be undone for at most {}. A younger topic, or a disk that fills up, shortens that time.",
@@ -106,6 +111,7 @@ pub async fn delete(
         done: if options.validate { "could delete" } else { "deleted" },
         expires_at: deleted.expiry.map(TimestampMs::get),
         space_needed: deleted.is_space_needed,
+        is_restore_denied: deleted.is_restore_denied,
     })
 }
 

@@ -165,6 +165,48 @@ fn pattern_restores_and_purges_topics_by_their_prefix() {
 }
 
 #[test]
+fn pattern_restores_all_that_it_can_and_lists_the_rest() {
+    let (_folder, broker) = broker();
+    run(&broker, "topic create t.a t.b t.c t.d t.e --partitions 1").good();
+    run(&broker, "topic delete t.* --yes").good();
+    run(&broker, "topic create t.b --partitions 2").good();
+    create(&broker, "t.a", "late\n");
+    create(&broker, "t.d", "again\n");
+    run(&broker, "topic delete t.d --yes").good();
+    let rest = ["--merge", "by its id", "3 topics could not be restored: t.a, t.b, t.d"];
+    let plain = run(&broker, "trash restore t.*").failed(1, &rest);
+    assert_eq!(plain.stdout, "restored topic t.c\nrestored topic t.e\n");
+
+    let rest = ["the number of partitions", "2 topics could not be restored: t.b, t.d"];
+    let merged = run(&broker, "trash restore t.* --merge").failed(1, &rest);
+    assert_eq!(merged.stdout, "restored topic t.a, with 1 record of the newer topic\n");
+    assert_eq!(listed(&broker, "topic"), [json!("t.b"), json!("t.d"), json!("t.d")]);
+}
+
+#[test]
+fn merge_announces_its_repeats_and_has_a_dry_run() {
+    let (_folder, broker) = broker();
+    create(&broker, "orders", "1\n2\n");
+    run(&broker, "consume orders --group billing --from beginning --count 1").good();
+    run(&broker, "topic delete orders --yes").good();
+    create(&broker, "orders", "3\n4\n");
+    run(&broker, "consume orders --group billing --from beginning --count 2").good();
+    run(&broker, "trash restore orders --dry-run").failed(2, &["--merge"]);
+
+    let tried = run(&broker, "trash restore orders --merge --dry-run --output json").good().json();
+    assert_eq!(tried["dry_run"], true);
+    assert_eq!(tried["merged"]["repeats"], json!([{ "group": "billing", "records": 2 }]));
+    assert_eq!(records(&broker, "orders"), "3\n4\n");
+
+    let merged = run(&broker, "trash restore orders --merge").good();
+    assert!(merged.stderr.contains("group billing repeats 2 records"), "{merged:?}");
+    assert_eq!(records(&broker, "orders"), "1\n2\n3\n4\n");
+    let continued = run(&broker, "consume orders --group billing --count 3").good();
+    assert_eq!(continued.stdout, "2\n3\n4\n");
+    assert!(listed(&broker, "topic").is_empty());
+}
+
+#[test]
 fn upgrade_says_how_to_switch_the_trash_on() {
     let folder = tempfile::tempdir().unwrap();
     let settings = ["initial_metadata_version=6"];
@@ -184,7 +226,12 @@ fn owner_of_a_topic_may_purge_but_not_restore_it() {
     let secured = Secured::start();
     secured.run("topic create orders secrets --partitions 1").good();
     secured.add("owner", "--manage orders");
-    secured.run("topic delete * --yes").good();
+    let way_back = "ask an administrator to run `thalweg trash restore orders`";
+    let deleted = secured.run_as("owner", "topic delete orders --yes").good();
+    assert!(deleted.stderr.contains(way_back), "{deleted:?}");
+    secured.run_as("owner", "topic describe orders").failed(1, &[way_back]);
+    let deleted = secured.run("topic delete secrets --yes").good();
+    assert!(deleted.stderr.contains("brings it back"), "{deleted:?}");
     let table = secured.run_as("owner", "trash list").good().stdout;
     assert!(table.contains("orders") && !table.contains("secrets"), "{table}");
     secured.run_as("owner", "trash restore orders").failed(1, &["lacks the right"]);

@@ -106,7 +106,11 @@ fn every_line_for_topics_and_groups_works() {
 #[ignore = "slow: runs real processes"]
 fn every_line_for_undoing_works() {
     let mut script = Script::with_brokers(1, "");
-    script.add_page("docs/operating/undo.md", "undo", &["trash restore", "--displace", "purge"]);
+    script.add_page(
+        "docs/operating/undo.md",
+        "undo",
+        &["trash restore", "--merge", "--displace", "purge"],
+    );
     script.run();
 }
 

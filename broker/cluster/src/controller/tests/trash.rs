@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_base::config::TopicOverrides;
+use thalweg_base::config::{MirrorState, TopicOverrides};
 use thalweg_protocol::mirror::{MIRROR_FIRST_EPOCH, MIRROR_SOURCE};
 use thalweg_protocol::{ErrorCode, TimestampMs, TopicName};
 
 use super::*;
 use crate::check::{Contact, check};
 use crate::controller::{
-    Deletion, RestoreOrder, TopicChange, TopicSelector, plan_new_cluster, recover,
+    Deletion, MergeChange, RestoreOrder, TopicChange, TopicSelector, plan_new_cluster, recover,
 };
 use crate::metadata::former_names::FORMER_NAMES_MAX;
 use crate::metadata::record::{NamesLost, UPKEEP_SINCE, WITNESSES_SINCE};
@@ -462,4 +462,69 @@ fn drain_names_a_deleted_topic_that_stands_in_its_way() {
     let drain = ControllerRequest::Drain { broker: id(3), is_draining: true, validate_only: false };
     let refusal = cluster.submit(&drain).unwrap_err().to_string();
     assert!(refusal.contains("t (3, deleted)") && refusal.contains("trash purge"), "{refusal}");
+}
+
+impl Cluster {
+    /// A deleted topic `t` and the newer topic of that name.
+    fn with_namesake(newer_age_ms: i64, configs: &[(&str, &str)]) -> (Self, [TopicId; 2]) {
+        let mut cluster = Self::of(1);
+        let deleted = cluster.fill_trash("t", DAY);
+        cluster.create_with_age("t", Some(newer_age_ms), configs);
+        let newer = cluster.image.topic_named("t").unwrap().id;
+        (cluster, [deleted, newer])
+    }
+
+    fn merge(&mut self, [topic, newer]: [TopicId; 2], change: MergeChange) -> Result<(), Refusal> {
+        let request = ControllerRequest::ChangeMerge { topic, newer, change, validate_only: false };
+        self.submit(&request).map(drop)
+    }
+
+    fn hold(&mut self, topics: [TopicId; 2]) -> u64 {
+        self.merge(topics, MergeChange::Hold).unwrap();
+        self.image.hold_of(topics[1]).unwrap().1
+    }
+}
+
+#[test]
+fn merge_finishes_only_in_its_last_hold() {
+    let (mut cluster, topics @ [deleted, newer]) = Cluster::with_namesake(0, &[]);
+    let writers = |cluster: &Cluster| {
+        topics.map(|id| cluster.image.writers_of(cluster.image.topic(id).unwrap()))
+    };
+    cluster.merge(topics, MergeChange::Hold).unwrap_err();
+    cluster.merge(topics, MergeChange::Begin).unwrap();
+    assert_eq!(writers(&cluster), [MirrorState::Mirror, MirrorState::Never]);
+    assert!(cluster.purges_after(Some(9 * DAY), &[disk(1_000, &[(deleted, 900)])]).is_empty());
+
+    let released = cluster.hold(topics);
+    cluster.merge(topics, MergeChange::Release { hold: released }).unwrap();
+    cluster.merge(topics, MergeChange::Finish { hold: released }).unwrap_err();
+    let replaced = cluster.hold(topics);
+    let hold = cluster.hold(topics);
+    cluster.merge(topics, MergeChange::Release { hold: replaced }).unwrap();
+    cluster.merge(topics, MergeChange::Finish { hold: replaced }).unwrap_err();
+    assert_eq!(writers(&cluster), [MirrorState::Mirror, MirrorState::Held { hold }]);
+    assert_eq!(restored(&cluster.image), cluster.image);
+
+    let newer_epoch = cluster.image.topic(newer).unwrap().partitions[0].leader_epoch;
+    for _ in 0..2 {
+        cluster.merge(topics, MergeChange::Finish { hold }).unwrap();
+    }
+    let topic = cluster.image.topic_named("t").unwrap();
+    assert_eq!((topic.id, cluster.image.writers_of(topic)), (deleted, MirrorState::Never));
+    assert!(topic.partitions[0].leader_epoch > newer_epoch);
+    assert!(cluster.image.was_deleted(newer) && !cluster.image.has_trash());
+}
+
+#[test]
+fn merge_refuses_older_protected_and_mirrored_namesakes() {
+    let protected = [("deletion.protection", "true"), ("retention.ms", "-1")];
+    let mirror = [(MIRROR_SOURCE, "kafka"), (MIRROR_FIRST_EPOCH, "9")];
+    for (age_ms, configs, reason) in
+        [(2 * DAY, &[][..], "is older"), (0, &protected, "protect"), (0, &mirror, "is a mirror")]
+    {
+        let (mut cluster, topics) = Cluster::with_namesake(age_ms, configs);
+        let refusal = cluster.merge(topics, MergeChange::Begin).unwrap_err().to_string();
+        assert!(refusal.contains(reason), "{refusal}");
+    }
 }

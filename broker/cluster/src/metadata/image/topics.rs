@@ -42,6 +42,8 @@ struct TrashSummary {
     ids: SharedMap<TopicId, ()>,
     /// The topics by their former name, each with the time of its deletion.
     by_name: SharedMap<TopicName, BTreeSet<(TimestampMs, TopicId)>>,
+    /// For each merge, the newer topic and then the topic in the trash.
+    merges: SharedMap<(TopicId, TopicId), ()>,
     count: usize,
     partition_count: usize,
 }
@@ -109,6 +111,12 @@ impl Topics {
         name: &str,
     ) -> impl DoubleEndedIterator<Item = &'a Arc<Topic>> + use<'a> {
         self.trash.by_name.get(name).into_iter().flatten().filter_map(|(_, id)| self.get(*id))
+    }
+
+    /// The topic in the trash that is being merged with this newer topic.
+    pub(crate) fn merging_with(&self, newer: TopicId) -> Option<&Arc<Topic>> {
+        let mut merges = self.trash.merges.iter();
+        self.get(merges.find(|((id, _), ())| *id == newer).map(|((_, deleted), ())| *deleted)?)
     }
 
     pub(super) fn unsettled(&self) -> impl Iterator<Item = (&Arc<Topic>, &Arc<Partition>)> {
@@ -205,6 +213,12 @@ impl Topics {
 }
 
 impl TrashSummary {
+    fn note_merge(&mut self, topic: &Topic, is_member: bool) {
+        if let Some(merge) = topic.merge() {
+            set_member(&mut self.merges, (merge.newer, topic.id), is_member);
+        }
+    }
+
     fn add(&mut self, topic: &Topic) {
         if let Some(trashed) = &topic.trashed {
             set_member(&mut self.ids, topic.id, true);
@@ -213,6 +227,7 @@ impl TrashSummary {
                 namesakes.insert((trashed.deleted, topic.id));
                 Some(namesakes)
             });
+            self.note_merge(topic, true);
             self.count += 1;
             self.partition_count += topic.partitions.len();
         }
@@ -226,6 +241,7 @@ impl TrashSummary {
                 namesakes.remove(&(trashed.deleted, topic.id));
                 (!namesakes.is_empty()).then_some(namesakes)
             });
+            self.note_merge(topic, false);
             self.count -= 1;
             self.partition_count -= topic.partitions.len();
         }

@@ -14,8 +14,8 @@ use thalweg_cluster::{
     ProducerIdsGranted, ProducerIdsReserved, Proposal, QuotaChanged, Record, RemovedBroker,
     Replica, ReplicaEnd, RequestId, RequestsAnswered, SaltKeyChosen, SettingEdit, SettingsChanged,
     Sickness, SicknessChanged, StoreClaim, StoreClaimChanged, StoreProblem, StoreProblemChanged,
-    Term, TopicConfigChanged, TopicCreated, TopicDeleted, TopicRenamed, TopicsGone, Trashed,
-    VoterId, Voters, VotersChanged, VotersChosen,
+    Term, TopicConfigChanged, TopicCreated, TopicDeleted, TopicMerge, TopicRenamed, TopicsGone,
+    Trashed, VoterId, Voters, VotersChanged, VotersChosen,
 };
 use thalweg_protocol::access::{
     Acl, Operation, Pattern, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
@@ -391,7 +391,12 @@ pub(crate) fn upkeep_kinds() -> Vec<Vec<Record>> {
         Record::from(TopicRenamed {
             topic,
             name: name(&format!("__trash.{former}.{topic}")),
-            trashed: Some(Trashed { name: name(former), deleted: TimestampMs::new(25), expiry }),
+            trashed: Some(Trashed {
+                name: name(former),
+                deleted: TimestampMs::new(25),
+                expiry,
+                merge: None,
+            }),
         })
     };
     let restored = TopicRenamed { topic: topic_id(0xb2), name: name("restored"), trashed: None };
@@ -405,9 +410,20 @@ pub(crate) fn upkeep_kinds() -> Vec<Vec<Record>> {
 
 /// Entries to follow [`upkeep_kinds`], with the records that version 8 adds or changes.
 pub(crate) fn sharing_kinds() -> Vec<Vec<Record>> {
+    let name = |text: &str| TopicName::new(text).unwrap();
+    let topic = topic_id(0xb1);
+    let merge =
+        TopicMerge { newer: topic_id(0xb2), first_epoch: LeaderEpoch::new(27), hold: Some(28) };
+    let deleted = TimestampMs::new(25);
+    let merging = TopicRenamed {
+        topic,
+        name: name(&format!("__trash.deleted.{topic}")),
+        trashed: Some(Trashed { name: name("deleted"), deleted, expiry: None, merge: Some(merge) }),
+    };
     let names = vec![(TopicName::new("lost").unwrap(), LeaderEpoch::new(27))];
     vec![
         vec![MetadataVersionRaised { version: 8 }.into()],
+        vec![merging.into()],
         vec![NamesLost { names }.into(), TopicDeleted { topic: topic_id(0xb1) }.into()],
     ]
 }

@@ -268,6 +268,7 @@ impl Partition {
         now: TimestampMs,
     ) -> Result<AppendAttempt, PartitionError> {
         let (mut log, epoch) = self.lock_for_append(leader_epoch, wait)?;
+        self.check_hold(batch)?;
         let outcome = self.open(&mut log)?.append(batch, epoch, now);
         let (appended, end) = match outcome.map_err(|error| self.append_failed(error))? {
             AppendOutcome::Appended(appended) => (Some(appended), appended.last_offset.next()),
@@ -343,6 +344,7 @@ impl Partition {
         now: TimestampMs,
     ) -> Result<Vec<Accepted>, PartitionError> {
         let (mut log, epoch) = self.lock_for_append(leader_epoch, true)?;
+        batches.iter().try_for_each(|batch| self.check_hold(batch))?;
         let run = self.open(&mut log)?.append_run(batches, epoch, now);
         let run = run.map_err(|error| self.append_failed(error))?;
         let mut accepted: Vec<_> =
@@ -564,6 +566,28 @@ impl Partition {
             return Err(PartitionError::ReadOnlyMirror { topic: self.topic() });
         }
         Ok(())
+    }
+
+    /// The number of the hold with which a merge has stopped the writes. Once a held log is stable
+    /// up to its end, it gets no further record.
+    pub fn hold(&self) -> Option<u64> {
+        self.mirror.hold()
+    }
+
+    /// Refuses a batch during a hold, unless it continues an open transaction, which could not end
+    /// otherwise. The caller has locked the log.
+    fn check_hold(&self, batch: &CheckedBatch) -> Result<(), PartitionError> {
+        if self.hold().is_none() {
+            return Ok(());
+        }
+        let header = batch.header();
+        let is_own = |open: &OpenTransaction| open.pair.id == header.producer;
+        if header.attributes.is_transactional()
+            && self.reader.open_transactions().iter().any(is_own)
+        {
+            return Ok(());
+        }
+        Err(PartitionError::Held { name: self.to_string() })
     }
 
     /// Whether the topic is promoted, and the log still knows the producers of the source.

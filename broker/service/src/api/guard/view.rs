@@ -54,6 +54,10 @@ impl View {
         format!("{:?} at {}", identity.client_id, identity.address)
     }
 
+    pub(in crate::api) fn client_id(&self) -> Arc<str> {
+        Arc::clone(&self.rights.identity().client_id)
+    }
+
     pub fn cluster(&self) -> ClusterId {
         self.image.cluster()
     }
@@ -219,6 +223,19 @@ impl View {
             trashed.name.as_str(),
             format_args!("the deleted topic with id {id}"),
         )
+    }
+
+    /// Checks an operation on the topic with this id, which may be in the trash.
+    pub(in crate::api) fn require_by_public_name(
+        &self,
+        operation: Operation,
+        id: TopicId,
+    ) -> Result<(), Failure> {
+        if self.image.is_trashed(id) {
+            self.require_in_trash(operation, id)
+        } else {
+            self.require_by_id(operation, id)
+        }
     }
 
     /// Checks an operation on a topic that the request does not name. Unless the caller may

@@ -7,6 +7,8 @@ use tokio::time::Instant;
 
 use crate::api::in_pool::answer_all;
 use crate::api::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict};
+use crate::cluster::Image;
+use crate::partition::Partition;
 use crate::tiering::remote_reads;
 
 #[derive(Debug)]
@@ -73,10 +75,15 @@ impl Request {
     /// Reads only the epochs that each log keeps in memory.
     fn answer_from_logs(self, services: Arc<Services>) -> Started<Response> {
         answer_all(services, self.items.len(), move |services| {
+            let image = services.metadata.image();
             let find = |item: &Item| {
                 Ok(services.table.ask(item.partition, |partition| {
                     if self.counts_empty_epochs {
-                        partition.leadership_end(item.wanted, item.leader_epoch)
+                        let end = partition.leadership_end(item.wanted, item.leader_epoch)?;
+                        let start = (item.wanted, partition.log_start());
+                        Ok(end.map(|end| {
+                            if is_of_namesake(&image, partition, item.wanted) { start } else { end }
+                        }))
                     } else {
                         partition.epoch_end(item.wanted, item.leader_epoch)
                     }
@@ -87,4 +94,16 @@ impl Request {
             })
         })
     }
+}
+
+/// Whether the epoch may be that of a namesake which has had the name between two epochs of this
+/// log. A consumer with a position in that topic has to start over, or it would skip records.
+fn is_of_namesake(image: &Image, partition: &Partition, epoch: LeaderEpoch) -> bool {
+    let Some(topic) = image.topic(partition.at().topic) else { return false };
+    let epochs = partition.reader().epochs();
+    let is_in_gap = epochs
+        .entries()
+        .binary_search_by_key(&epoch, |entry| entry.epoch)
+        .is_err_and(|next| next > 0);
+    is_in_gap && epoch < image.leader_epoch_min(&topic.name, topic.id)
 }

@@ -87,7 +87,8 @@ fn append(services: &Services, at: TopicPartition, append: &MirroredAppend) -> A
     })
 }
 
-async fn committed(
+/// Waits for the commit of a copier's append.
+pub(in crate::api) async fn committed(
     partition: &Partition,
     accepted: &mut AcceptedMirrored,
     deadline: Instant,

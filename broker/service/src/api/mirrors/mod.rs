@@ -6,4 +6,5 @@ mod offsets;
 mod promote;
 
 pub use append::AppendMirrored;
+pub(super) use append::committed;
 pub use offsets::CopyGroup;

@@ -18,6 +18,7 @@ use thalweg_storage::Head;
 use thalweg_storage::object::PendingMarker;
 
 use crate::cluster::{Delta, Image, Partition as PartitionEntry, Topic, may_join_isr};
+use crate::partition::MirrorState;
 
 /// A replica that this broker should have.
 #[derive(Clone, Debug)]
@@ -35,6 +36,8 @@ pub(super) struct Wanted {
     /// leader epoch.
     pub(super) head: Option<Head>,
     pub(super) pending_markers: Vec<PendingMarker>,
+    /// Who may write to the topic.
+    pub(super) writers: MirrorState,
 }
 
 impl Wanted {
@@ -46,11 +49,22 @@ impl Wanted {
             entry.replicas.iter().filter(|replica| !may_join_isr(image, topic, entry, replica));
         let unfit = unfit.map(|replica| replica.broker).collect();
         let is_only_copy = image.brokers().len() == 1 && entry.replicas.len() == 1;
+        let writers = image.writers_of(topic);
         let topic = Arc::clone(topic);
         let entry = Arc::clone(entry);
         let head = image.tiering().head(at);
         let pending_markers = image.tiering().pending_markers(at).to_vec();
-        Some(Self { topic, entry, at, directory, unfit, is_only_copy, head, pending_markers })
+        Some(Self {
+            topic,
+            entry,
+            at,
+            directory,
+            unfit,
+            is_only_copy,
+            head,
+            pending_markers,
+            writers,
+        })
     }
 
     /// `<topic>:<partition>`, the name in messages.

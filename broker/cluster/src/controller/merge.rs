@@ -1,0 +1,156 @@
+//! The steps of a [merge](TopicMerge).
+//!
+//! ```text
+//! in the trash -> merging:  Begin; the topic accepts copies, and no longer expires
+//! merging      -> held:     Hold; the newer topic takes no writes. A later hold replaces it
+//! held         -> merging:  Release
+//! held         -> restored: Finish; the newer topic is deleted for good in the same entry
+//! ```
+//!
+//! The client finishes a merge once it has verified the copy during one hold. So `Finish` names
+//! that hold, and is refused if writes were possible since. A restore or a purge ends a merge, too.
+
+use thalweg_protocol::{LeaderEpoch, TopicId};
+
+use super::partition_draft::PartitionDraft;
+use super::plan::Plan;
+use super::topics::find_deletable;
+use super::trash::{RestoreOrder, restore};
+use super::{Refusal, TopicSelector};
+use crate::metadata::field::variants;
+use crate::metadata::image::{Image, Topic};
+use crate::metadata::record::{Record, TopicDeleted, TopicRenamed};
+use crate::metadata::trashed::{TopicMerge, Trashed};
+
+variants! {
+    #[derive(Copy)]
+    pub enum MergeChange {
+        Begin = 1,
+        Hold = 2,
+        Release {
+            hold: u64,
+        } = 3,
+        Finish {
+            hold: u64,
+        } = 4,
+    }
+}
+
+/// The two topics of a merge.
+struct MergedTopics<'a> {
+    image: &'a Image,
+    deleted: &'a Topic,
+    newer: &'a Topic,
+}
+
+pub(crate) fn change_merge(
+    image: &Image,
+    id: TopicId,
+    newer: TopicId,
+    change: MergeChange,
+) -> Result<Vec<Record>, Refusal> {
+    let topic = image.topic(id);
+    let merge = topic.and_then(|topic| topic.merge()).filter(|merge| merge.newer == newer);
+    let topics = || MergedTopics::find(image, id, newer);
+    match (change, merge) {
+        (MergeChange::Begin, None) => topics()?.begin(),
+        (MergeChange::Begin, Some(_)) => topics().map(|_| Vec::new()),
+        (MergeChange::Hold, Some(merge)) => {
+            let hold = Some(image.index().next().get());
+            Ok(mark(topics()?.deleted, TopicMerge { hold, ..merge }))
+        }
+        (MergeChange::Release { hold }, Some(merge)) if merge.hold == Some(hold) => {
+            let released = TopicMerge { hold: None, ..merge };
+            Ok(topic.map(|topic| mark(topic, released)).unwrap_or_default())
+        }
+        (MergeChange::Release { .. }, _) => Ok(Vec::new()),
+        (MergeChange::Finish { hold }, Some(merge)) if merge.hold == Some(hold) => {
+            topics()?.finish()
+        }
+        // A client has repeated its request.
+        (MergeChange::Finish { .. }, None)
+            if image.live_topic(id).is_some() && image.was_deleted(newer) =>
+        {
+            Ok(Vec::new())
+        }
+        (MergeChange::Hold | MergeChange::Finish { .. }, _) => {
+            Err(topics()?
+                .refuse("another command or a timeout has interrupted the merge; repeat it"))
+        }
+    }
+}
+
+impl<'a> MergedTopics<'a> {
+    /// The topics, if they can be merged.
+    fn find(image: &'a Image, id: TopicId, newer: TopicId) -> Result<Self, Refusal> {
+        let deleted = image.topic(id).filter(|topic| topic.is_trashed());
+        let deleted = deleted.ok_or(Refusal::NotInTrash { id })?;
+        let newer = find_deletable(image, &TopicSelector::Id { id: newer })?;
+        let topics = Self { image, deleted, newer };
+        topics.obstacle().map_or(Ok(()), |reason| Err(topics.refuse(&reason)))?;
+        Ok(topics)
+    }
+
+    fn obstacle(&self) -> Option<String> {
+        let Self { image, deleted, newer } = *self;
+        let had = deleted.partitions.len();
+        let has = newer.partitions.len();
+        let rival = image.topics.merging_with(newer.id).filter(|topic| topic.id != deleted.id);
+        Some(if newer.name != *deleted.public_name() {
+            format!("the other topic has the name {}", newer.name)
+        } else if newer.created.zip(deleted.created).is_some_and(|(live, trashed)| live < trashed) {
+            "the live topic is older than the deleted topic; restore that under another name with --as NAME".to_owned()
+        } else if has != had {
+            format!(
+                "the number of partitions is {had} in the deleted topic and {has} in the newer topic, so keys would change \
+                 their partitions; keep the topics apart with --displace NAME"
+            )
+        } else if deleted.is_mirror() || newer.mirror().first_epoch.is_some() {
+            "one of the topics is a mirror; keep the topics apart with --displace NAME".to_owned()
+        } else {
+            format!(
+                "the deleted topic with the id {} is being merged with it; finish that merge first",
+                rival?.id
+            )
+        })
+    }
+
+    fn refuse(&self, reason: &str) -> Refusal {
+        Refusal::Merge { name: self.deleted.public_name().clone(), reason: reason.to_owned() }
+    }
+
+    /// The copies get leader epochs of their own, by which each leader finds the first copy.
+    fn begin(&self) -> Result<Vec<Record>, Refusal> {
+        // A merge that cannot finish must not begin.
+        self.finish()?;
+        let first_epoch =
+            self.deleted.highest_leader_epoch().max(self.newer.highest_leader_epoch()).next();
+        let merge = TopicMerge { newer: self.newer.id, first_epoch, hold: None };
+        Ok([mark(self.deleted, merge), begin_epoch(self.deleted, first_epoch)].concat())
+    }
+
+    fn finish(&self) -> Result<Vec<Record>, Refusal> {
+        let mut plan = Plan::on(self.image);
+        plan.add(vec![TopicDeleted { topic: self.newer.id }.into()])?;
+        let name = self.newer.name.to_string();
+        let order = RestoreOrder { topic: self.deleted.id, name, displaced_name: None };
+        plan.add(restore(plan.image(), &order)?)?;
+        Ok(plan.into_records())
+    }
+}
+
+fn mark(topic: &Topic, merge: TopicMerge) -> Vec<Record> {
+    let trashed =
+        topic.trashed.clone().map(|old| Trashed { expiry: None, merge: Some(merge), ..old });
+    vec![TopicRenamed { topic: topic.id, name: topic.name.clone(), trashed }.into()]
+}
+
+fn begin_epoch(topic: &Topic, epoch: LeaderEpoch) -> Vec<Record> {
+    let mut records = Vec::new();
+    for partition in &topic.partitions {
+        let mut draft = PartitionDraft::new(topic, partition);
+        draft.skip_to_epoch(epoch);
+        records.extend(draft.finish());
+    }
+    records
+}

@@ -1,0 +1,117 @@
+//! The positions of a group in a deleted topic and in the newer topic that is merged with it.
+//!
+//! The merge carries the positions over while it holds the newer topic. Consumers commit by name,
+//! so a member that kept its position in the newer topic would overwrite the result. So the members
+//! are fenced, and get no committed offset until the hold ends.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
+
+use crate::error::GroupError;
+use crate::group::Group;
+use crate::queue::Save;
+use crate::record::{Name, Record};
+use crate::request::{CommittedOffset, GroupInMerge, MergeGroup, StoredPosition};
+use crate::rules::MergedTopics;
+
+impl MergedTopics<'_> {
+    /// Applies the changes of the request, and returns the group's positions.
+    pub(crate) fn merge(&mut self, merge: &MergeGroup) -> Result<GroupInMerge, GroupError> {
+        let is_change = merge.fences_members || !merge.positions.is_empty();
+        if is_change && self.context.topics.hold_of(merge.newer) != Some((merge.topic, merge.hold))
+        {
+            return Err(GroupError::UnknownHold { group: merge.group.clone() });
+        }
+        // A deposed coordinator would miss later commits.
+        self.groups.needs_barrier |= merge.hold != 0;
+        let Some((name, group)) = self.groups.table.get_key_value(merge.group.as_str()) else {
+            return Ok(GroupInMerge::default());
+        };
+        let name = Arc::clone(name);
+        let is_queue = group.is_queue();
+        if merge.fences_members && !is_queue && self.reads(group, merge.newer) {
+            self.fence_members(&name);
+        }
+        for position in &merge.positions {
+            let partition = TopicPartition::new(merge.topic, position.partition);
+            self.write_position(&name, partition, position, is_queue);
+        }
+        Ok(self.describe(&name, merge))
+    }
+
+    /// Whether a member may have a position in the topic.
+    fn reads(&self, group: &Group, topic: TopicId) -> bool {
+        let topics = self.context.topics;
+        let has_offsets = || group.offsets.keys().any(|partition| partition.topic == topic);
+        group
+            .subscribed_topics(topics)
+            .map_or_else(has_offsets, |subscribed| subscribed.contains(&topic))
+            || group.classic_owners(topics).keys().any(|partition| partition.topic == topic)
+    }
+
+    fn fence_members(&mut self, name: &Name) {
+        let Some(group) = self.groups.table.get(name) else { return };
+        let members: Vec<Name> = group.members.keys().cloned().collect();
+        let classic: Vec<Name> = group.classic.members.keys().cloned().collect();
+        for member in &members {
+            self.groups.forget_member(name, member);
+            self.groups.change(name);
+        }
+        for member in &classic {
+            self.groups.classic(self.context).remove_member(name, member);
+        }
+    }
+
+    fn write_position(
+        &mut self,
+        name: &Name,
+        partition: TopicPartition,
+        position: &StoredPosition,
+        is_queue: bool,
+    ) {
+        let commit_time = self.groups.later_commit_time(name, partition, self.context.wall);
+        let save = position.saves.first().filter(|_| is_queue);
+        if let Some(save) = save {
+            // The first save of a leader follows this id, so two positions must differ in it.
+            let save = Save { id: commit_time.get().cast_unsigned(), ..save.clone() };
+            self.groups.write(Record::Save(Arc::clone(name), partition, 0, Some(save)));
+        } else {
+            self.groups.forget_saves(name, partition);
+        }
+        let offset = CommittedOffset {
+            offset: save.map_or(position.offset, |save| save.start),
+            leader_epoch: LeaderEpoch::UNCHECKED,
+            metadata: position.metadata.clone(),
+            commit_time,
+        };
+        self.groups.write_offset(name, partition, offset, self.context);
+    }
+
+    fn describe(&self, name: &Name, merge: &MergeGroup) -> GroupInMerge {
+        let Some(group) = self.groups.table.get(name) else { return GroupInMerge::default() };
+        let mut pending = self.groups.pending_offsets.partitions(name);
+        GroupInMerge {
+            is_queue: group.is_queue(),
+            readers: if self.reads(group, merge.newer) { group.count() } else { 0 },
+            has_pending_offsets: pending.any(|it| [merge.topic, merge.newer].contains(&it.topic)),
+            older: positions_in(group, merge.topic),
+            newer: positions_in(group, merge.newer),
+        }
+    }
+}
+
+/// The positions of a group in one topic, in the order of the partitions.
+fn positions_in(group: &Group, topic: TopicId) -> Vec<StoredPosition> {
+    let position = |partition: PartitionIndex, committed: &CommittedOffset| {
+        let chain = group.saves.get(&TopicPartition::new(topic, partition));
+        let saves = chain.map(|chain| chain.saves().to_vec()).unwrap_or_default();
+        let offset = saves.last().map_or(committed.offset, |save| save.start).max(Offset::NONE);
+        StoredPosition { partition, offset, metadata: committed.metadata.clone(), saves }
+    };
+    let offsets = group.offsets.iter().filter(|(partition, _)| partition.topic == topic);
+    let mut positions: Vec<_> =
+        offsets.map(|(it, committed)| position(it.partition, committed)).collect();
+    positions.sort_by_key(|position| position.partition);
+    positions
+}

@@ -1,0 +1,56 @@
+//! Has the controller take the steps of a merge.
+
+use thalweg_protocol::ErrorCode;
+use thalweg_protocol::native::{MergeStep, MergeTopicRequest, MergeTopicResponse};
+use tokio::time::Instant;
+
+use crate::api::audit::{AuditedChanges, Effect, Intent};
+use crate::api::topics::wait_for_image;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Resource, Services, Started, Verdict,
+};
+use crate::cluster::request::ChangeMerge;
+use crate::cluster::{MergeChange, Refusal};
+
+impl Call for MergeTopicRequest {
+    type Response = MergeTopicResponse;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.whole(Operation::Alter, Resource::Cluster)
+    }
+
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+        Started::pending(async move { take_step(&services, &context, self).await })
+    }
+}
+
+async fn take_step(
+    services: &Services,
+    context: &Context,
+    MergeTopicRequest { topic, newer, step, hold }: MergeTopicRequest,
+) -> Result<MergeTopicResponse, Failure> {
+    let deadline = Instant::now() + context.timeout;
+    let (change, action) = match step {
+        MergeStep::Check | MergeStep::Begin => (MergeChange::Begin, "begin to copy"),
+        MergeStep::Hold => (MergeChange::Hold, "stop the writes to"),
+        MergeStep::Release => (MergeChange::Release { hold }, "allow the writes to"),
+        MergeStep::Finish => (MergeChange::Finish { hold }, "restore it, and delete"),
+        _ => return Err(Failure::new(ErrorCode::InvalidRequest, "the step is unknown")),
+    };
+    let image = services.metadata.image();
+    let name = image.topic(topic).ok_or(Refusal::NotInTrash { id: topic })?.public_name();
+    let detail =
+        format!("merge the deleted topic {name} (id={topic}): {action} the topic with id={newer}");
+    let validate_only = step == MergeStep::Check;
+    let mut audited =
+        AuditedChanges::begin(context, validate_only, [Intent::on_cluster(detail.clone())]);
+    let request = ChangeMerge { topic, newer, change, validate_only };
+    audited.check(services.metadata.execute(request, context.timeout).await)?;
+    audited.conclude([Effect::Stored]);
+    if !validate_only {
+        tracing::info!("{detail}");
+        wait_for_image(services, services.table.watch_image_applied(), deadline).await;
+    }
+    let current = services.metadata.image().hold_of(newer).filter(|(id, _)| *id == topic);
+    Ok(MergeTopicResponse { hold: current.map_or(0, |(_, hold)| hold) })
+}

@@ -1,0 +1,52 @@
+//! The codes of `thalweg trash restore --merge`.
+//!
+//! Repetitions only warn: the option itself accepts them, and `--dry-run` counts them.
+
+use crate::code::codes;
+
+codes! {
+    /// Nobody knows yet whether the records or offsets of an open transaction count. The merge
+    /// waits a few seconds for a transaction to end.
+    OPEN_TRANSACTION = "open-transaction", Unknown, Refuse,
+        "a transaction is open in {subjects}",
+        "; repeat the merge once it has ended. `thalweg transaction list` shows it, and `thalweg \
+         transaction abort` ends it";
+
+    /// The deleted topic demands schemas or keys, and the newer topic has accepted records without
+    /// them.
+    INVALID_RECORDS = "invalid-records", Lost, Refuse,
+        "the deleted topic refuses a record of {subjects}: {cause}",
+        "\n  hint: correct the cause and repeat the merge, or keep the topics apart with --displace NAME";
+
+    /// Kafka's consumers keep their positions by the name of a topic. The merge makes the members
+    /// of groups look their offsets up again, but cannot reach a consumer that assigns its
+    /// partitions itself. The committed offsets of such a consumer are moved like all others.
+    ASSIGNING_CONSUMER = "assigning-consumer", Unknown, Refuse,
+        "consumer {client} reads the newer topic without being a member of a group, and would skip \
+         or repeat records",
+        "; stop it, and start it again after the merge";
+
+    /// A coordinator has not answered, so the offsets of its groups cannot be carried over.
+    UNLISTED_GROUPS = "unlisted-groups", Unknown, Refuse,
+        "some groups cannot be listed: {cause}", "; repeat the merge when `thalweg cluster check` passes";
+
+    /// The copy was read back, and lacks a record of the newer topic. The newer topic stays.
+    COPY_DIFFERS = "copy-differs", Lost, Refuse,
+        "the copy differs from {subjects}", "; keep the topics apart with --displace NAME";
+
+    /// The group has not finished the deleted topic, so it continues there, and gets the records of
+    /// the newer topic again. A queue repeats only the jobs that its workers still have, unless a
+    /// partition of the deleted topic has more than about 20,000 unfinished jobs.
+    REPEATS = "repeats", Lost, Warn, "{reader} repeats {repeated}, and skips none", "";
+
+    /// The group has no offset in these partitions of the deleted topic.
+    STARTS_OVER = "starts-over", Proven, Warn,
+        "{reader} has no offset in {partitions} of the deleted topic, so it reads {older} from before the deletion",
+        "";
+
+    /// A dead letter names its job by the offset in the newer topic, and the job gets another
+    /// offset.
+    DEAD_LETTERS = "dead-letters", Proven, Warn,
+        "{reader} has {dead} in the newer topic",
+        "; after the merge, publish the copies in their letters instead of redriving them";
+}

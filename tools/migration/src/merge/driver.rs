@@ -1,0 +1,310 @@
+//! The steps of a merge.
+//!
+//! 1. Check everything, and change nothing.
+//! 2. Copy and verify the records, while the application uses the newer topic.
+//! 3. Hold the newer topic, and copy and verify its last records.
+//! 4. Let the readers commit, fence them, and carry their positions over.
+//! 5. Delete the newer topic and restore the deleted topic, in one change.
+//!
+//! Until the last step, the newer topic has all its records and offsets. So a failure only has to
+//! end the hold, and a repetition begins at the first step.
+
+use std::time::Duration;
+
+use futures_util::future::LocalBoxFuture;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use thalweg_client::Admin;
+use thalweg_operations::trash::{MergedTopic, TrashEntry};
+use thalweg_operations::{Failure, Warned};
+use thalweg_protocol::native::{MergeLog, MergeStep};
+use thalweg_protocol::{Offset, PartitionIndex};
+use thalweg_verdicts::table::merge;
+use thalweg_verdicts::{Finding, Verdict};
+use tokio::time::{Instant, sleep};
+
+use super::copying::{PartitionCopy, RecordCounts};
+use super::pair::{BothLogs, MergeStage, MergedPair, PARALLEL_MAX};
+use super::readers::{POLL, ReaderChange, TopicReader, assigning_consumer, is_at_rest};
+
+/// The time in which the transaction of a running producer is expected to end.
+const TRANSACTION_WAIT: Duration = Duration::from_secs(3);
+
+/// The most holds that a merge tries. A hold blocks a transaction that needs a further partition.
+const HOLDS_MAX: u32 = 12;
+
+/// The copy before the hold is repeated while a pass has more records, up to this number of passes.
+const PASS_RECORDS_MIN: u64 = 10_000;
+const PASSES_MAX: usize = 5;
+
+/// By default, consumers commit every five seconds.
+const COMMIT_WAIT: Duration = Duration::from_secs(7);
+
+/// A member learns from its next heartbeat that it is fenced.
+const REJOIN_WAIT: Duration = Duration::from_secs(6);
+
+/// The merge of a topic in the trash with the newer topic that has its name.
+pub struct Merge<'a> {
+    pub(super) pair: MergedPair<'a>,
+    counts: RecordCounts,
+}
+
+impl<'a> Merge<'a> {
+    /// Fails if the metadata shows that the topics cannot be merged.
+    pub fn new(
+        admin: &'a Admin,
+        entry: &'a TrashEntry,
+        report: &'a dyn Fn(MergeStage),
+    ) -> LocalBoxFuture<'a, Result<Self, Failure>> {
+        Box::pin(async move {
+            let newer = admin.describe_topic_metadata(&entry.topic).await?;
+            let partitions = (0..).take(newer.partitions.len()).map(PartitionIndex::new).collect();
+            let name = entry.topic.clone();
+            let pair =
+                MergedPair { admin, name, deleted: entry.id, newer: newer.id, partitions, report };
+            pair.step(MergeStep::Check, 0).await?;
+            Ok(Self { pair, counts: RecordCounts::default() })
+        })
+    }
+
+    /// Changes nothing. Returns the result that the merge would have now, or its refusal.
+    pub fn check(&self) -> LocalBoxFuture<'_, Result<Warned<MergedTopic>, Failure>> {
+        Box::pin(async move {
+            self.refuse_open_transactions().await?;
+            self.refuse_assigning_consumers().await?;
+            self.for_partitions(async |partition| self.copy_of(partition).check().await).await?;
+            let mut readers = TopicReader::find_all(&self.pair, 0).await?;
+            let deadline = Instant::now() + TRANSACTION_WAIT;
+            for reader in readers.iter_mut().filter(|reader| reader.state.has_pending_offsets) {
+                reader.await_transactions(deadline).await?;
+            }
+            // After the offsets, which would otherwise seem to lie beyond the ends.
+            let logs = self.describe().await?;
+            let mut changes = Vec::new();
+            for reader in &readers {
+                changes.push(reader.plan(&logs, reader.has_members()).await?);
+            }
+            Ok(self.result(self.counts.checked.get(), &readers, &changes))
+        })
+    }
+
+    /// Merges the topics, after a successful [`Self::check`]. If this future is dropped, call
+    /// [`Self::release`].
+    pub fn run(&self) -> LocalBoxFuture<'_, Result<Warned<MergedTopic>, Failure>> {
+        Box::pin(async move {
+            self.pair.step(MergeStep::Begin, 0).await?;
+            let result = self.copy_and_finish().await;
+            if result.is_err() {
+                self.release().await;
+            }
+            result
+        })
+    }
+
+    /// Lets the newer topic take writes again. If this fails, the brokers do so after 90 seconds.
+    pub fn release(&self) -> LocalBoxFuture<'_, ()> {
+        Box::pin(async move {
+            // The release of no hold changes nothing, and returns the current hold.
+            if let Ok(hold @ 1..) = self.pair.step(MergeStep::Release, 0).await {
+                _ = self.pair.step(MergeStep::Release, hold).await;
+            }
+        })
+    }
+
+    async fn copy_and_finish(&self) -> Result<Warned<MergedTopic>, Failure> {
+        let mut verified_ends = vec![Offset::ZERO; self.pair.partitions.len()];
+        for _ in 0..PASSES_MAX {
+            let before = self.counts.verified.get();
+            verified_ends = self.catch_up(&verified_ends).await?;
+            if self.counts.verified.get() - before < PASS_RECORDS_MIN {
+                break;
+            }
+        }
+        let (hold, final_ends) = self.stop_writes().await?;
+        let verified_ends = self.catch_up(&verified_ends).await?;
+        if let Some(index) =
+            verified_ends.iter().zip(&final_ends).position(|(done, end)| done < end)
+        {
+            let subject = self.pair.subject(self.pair.partitions[index]);
+            return Err(self.pair.refusal([Finding::new(merge::COPY_DIFFERS, subject)]));
+        }
+        let result = self.move_readers(hold).await?;
+        (self.pair.report)(MergeStage::Finishing);
+        self.pair.step(MergeStep::Finish, hold).await?;
+        Ok(result)
+    }
+
+    /// Refuses the transactions that are open now, and do not end within a few seconds.
+    async fn refuse_open_transactions(&self) -> Result<(), Failure> {
+        let before = self.describe().await?;
+        let deadline = Instant::now() + TRANSACTION_WAIT;
+        loop {
+            let has_ended = |(logs, before): (&BothLogs, &BothLogs)| {
+                logs.older.last_stable >= before.older.own_end
+                    && logs.newer.last_stable >= before.newer.log_end
+            };
+            let logs = self.describe().await?;
+            let open = self.open_transactions(logs.iter().zip(&before).map(has_ended));
+            if open.is_empty() {
+                return Ok(());
+            }
+            if Instant::now() >= deadline {
+                return Err(self.pair.refusal(open));
+            }
+            sleep(POLL).await;
+        }
+    }
+
+    /// Waits briefly, because a member may be joining its group again.
+    async fn refuse_assigning_consumers(&self) -> Result<(), Failure> {
+        let deadline = Instant::now() + REJOIN_WAIT;
+        loop {
+            let read = async |partition| self.pair.log(self.pair.newer, partition).readers().await;
+            let connections = self.for_partitions(read).await?;
+            if connections.iter().all(Vec::is_empty) {
+                return Ok(());
+            }
+            let mut members = Vec::new();
+            for reader in
+                TopicReader::find_all(&self.pair, 0).await?.iter().filter(|it| it.has_members())
+            {
+                members.extend(reader.client_ids().await?);
+            }
+            match assigning_consumer(&connections, &members) {
+                None => return Ok(()),
+                Some(finding) if Instant::now() >= deadline => {
+                    return Err(self.pair.refusal([finding]));
+                }
+                Some(_) => sleep(5 * POLL).await,
+            }
+        }
+    }
+
+    /// Holds the newer topic at a moment without an open transaction. Returns the number of the
+    /// hold, and the offset behind which each partition gets no record.
+    async fn stop_writes(&self) -> Result<(u64, Vec<Offset>), Failure> {
+        let mut attempt = 0;
+        loop {
+            attempt += 1;
+            (self.pair.report)(MergeStage::StoppingWrites);
+            let hold = self.pair.step(MergeStep::Hold, 0).await?;
+            // A transaction that is not blocked usually ends at once.
+            let deadline = Instant::now() + TRANSACTION_WAIT * attempt / HOLDS_MAX + POLL;
+            let ends = self
+                .for_partitions(async |partition| self.final_end(partition, hold, deadline).await)
+                .await?;
+            if let Some(ends) = ends.iter().copied().collect() {
+                return Ok((hold, ends));
+            }
+            if attempt == HOLDS_MAX {
+                return Err(self
+                    .pair
+                    .refusal(self.open_transactions(ends.iter().map(Option::is_some))));
+            }
+            self.pair.step(MergeStep::Release, hold).await?;
+            // Blocked producers have to end their delays between retries.
+            sleep(POLL * (4 + attempt)).await;
+        }
+    }
+
+    /// The end of a held partition; `None` if its leader lacks the hold or has an open transaction
+    /// until the deadline.
+    async fn final_end(
+        &self,
+        partition: PartitionIndex,
+        hold: u64,
+        deadline: Instant,
+    ) -> Result<Option<Offset>, Failure> {
+        let newer = self.pair.log(self.pair.newer, partition);
+        loop {
+            let MergeLog { last_stable, log_end, hold: obeyed, .. } = newer.describe().await?;
+            if obeyed == hold && hold != 0 && last_stable == log_end {
+                return Ok(Some(log_end));
+            }
+            if Instant::now() >= deadline {
+                return Ok(None);
+            }
+            sleep(POLL / 4).await;
+        }
+    }
+
+    async fn move_readers(&self, hold: u64) -> Result<Warned<MergedTopic>, Failure> {
+        (self.pair.report)(MergeStage::AwaitingReaders);
+        let logs = self.describe().await?;
+        let mut readers = TopicReader::find_all(&self.pair, hold).await?;
+        let deadline = Instant::now() + COMMIT_WAIT;
+        for reader in &mut readers {
+            reader.wait_until(deadline, |state| is_at_rest(state, &logs)).await?;
+        }
+        (self.pair.report)(MergeStage::FencingMembers);
+        let mut members = Vec::new();
+        for reader in &mut readers {
+            members.push(if reader.has_members() { reader.state.readers } else { 0 });
+            reader.fence_members().await?;
+        }
+        (self.pair.report)(MergeStage::MovingOffsets);
+        let fenced_at = Instant::now();
+        let mut changes = Vec::new();
+        for (reader, members) in readers.iter_mut().zip(&members) {
+            reader.await_transactions(fenced_at + TRANSACTION_WAIT).await?;
+            let change = reader.plan(&logs, *members > 0).await?;
+            reader.store(&change.positions).await?;
+            changes.push(change);
+        }
+        // Until it notices, a fenced member would read the restored topic at its former position.
+        for (reader, members) in readers.iter_mut().zip(members).filter(|(_, members)| *members > 0)
+        {
+            reader.wait_until(fenced_at + REJOIN_WAIT, |state| state.readers >= members).await?;
+        }
+        Ok(self.result(self.counts.verified.get(), &readers, &changes))
+    }
+
+    async fn catch_up(&self, verified_ends: &[Offset]) -> Result<Vec<Offset>, Failure> {
+        let passes = self.pair.partitions.iter().zip(verified_ends);
+        let passes = passes
+            .map(|(partition, end)| async move { self.copy_of(*partition).catch_up(*end).await });
+        stream::iter(passes).buffered(PARALLEL_MAX).try_collect().await
+    }
+
+    fn copy_of(&self, partition: PartitionIndex) -> PartitionCopy<'_> {
+        PartitionCopy::new(&self.pair, &self.counts, partition)
+    }
+
+    async fn describe(&self) -> Result<Vec<BothLogs>, Failure> {
+        self.for_partitions(async |partition| self.pair.describe(partition).await).await
+    }
+
+    /// The results of the work on all partitions, in their order.
+    async fn for_partitions<T>(
+        &self,
+        work: impl AsyncFn(PartitionIndex) -> Result<T, Failure>,
+    ) -> Result<Vec<T>, Failure> {
+        let all = stream::iter(&self.pair.partitions).map(|partition| work(*partition));
+        all.buffered(PARALLEL_MAX).try_collect().await
+    }
+
+    /// A finding for each partition that is not stable.
+    fn open_transactions(&self, are_stable: impl Iterator<Item = bool>) -> Vec<Finding> {
+        let open = self.pair.partitions.iter().zip(are_stable).filter(|(_, is_stable)| !is_stable);
+        open.map(|(partition, _)| {
+            Finding::new(merge::OPEN_TRANSACTION, self.pair.subject(*partition))
+        })
+        .collect()
+    }
+
+    fn result(
+        &self,
+        records: u64,
+        readers: &[TopicReader<'_>],
+        changes: &[ReaderChange],
+    ) -> Warned<MergedTopic> {
+        let mut repeats = Vec::new();
+        let mut verdict = Verdict::default();
+        for (reader, change) in readers.iter().zip(changes) {
+            let (repeating, findings) = reader.explain(change);
+            repeats.extend(repeating);
+            verdict.extend(findings);
+        }
+        let result = MergedTopic { topic_id: self.pair.newer.to_string(), records, repeats };
+        Warned { result, warnings: verdict.rule(&[]).warnings }
+    }
+}
