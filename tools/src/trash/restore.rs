@@ -49,7 +49,7 @@ impl RestoreArgs {
             return Err(Failure::usage("--as and --displace need one topic, not a pattern"));
         }
         let admin = self.connect.client()?.admin();
-        let entries = trash::select(&admin, &self.topic).await?;
+        let entries = self.select(&admin).await?;
         // An interrupted merge must let the producers write again.
         let mut signals = self.merge.then(EndSignals::watch).transpose()?;
         let mut rest = Vec::new();
@@ -86,6 +86,20 @@ impl RestoreArgs {
             rest.join(", ")
         );
         Err(Failure::new(FailureKind::Conflict, text))
+    }
+
+    /// A merge may have finished just before its command was interrupted.
+    async fn select(&self, admin: &Admin) -> Result<Vec<TrashEntry>, Failure> {
+        let selected = trash::select(admin, &self.topic).await;
+        let is_missing = selected.as_ref().is_err_and(|it| it.kind() == FailureKind::NotFound);
+        if is_missing && self.merge && admin.describe_topic_metadata(&self.topic).await.is_ok() {
+            let text = format!(
+                "the trash has no topic {:?}: an earlier merge has finished, or the deleted topic was purged",
+                self.topic
+            );
+            return Err(Failure::new(FailureKind::NotFound, text));
+        }
+        selected
     }
 
     /// Restores the deleted topic of one name. A merge has `signals`.

@@ -203,6 +203,7 @@ fn merge_announces_its_repeats_and_has_a_dry_run() {
     assert_eq!(records(&broker, "orders"), "1\n2\n3\n4\n");
     let continued = run(&broker, "consume orders --group billing --count 3").good();
     assert_eq!(continued.stdout, "2\n3\n4\n");
+    run(&broker, "trash restore orders --merge").failed(1, &["an earlier merge has finished"]);
     assert!(listed(&broker, "topic").is_empty());
 }
 

@@ -196,7 +196,9 @@ impl Names {
             form #restore-form .form method="post" action=(action) data-command={ (action) "/command" } {
                 @if is_taken {
                     (ui::notice(Tone::Warn, &html! {
-                        "A newer topic has this name. Give one of the two topics another name."
+                        "A newer topic has this name. If a client has created it by accident, join both topics with "
+                        code { "thalweg trash restore " (entry.topic) " --merge" }
+                        ". Otherwise give one of the two topics another name."
                     }))
                 }
                 div.fields {

@@ -10,7 +10,7 @@ use crate::api::{
     Call, Checked, Context, Failure, Guard, Operation, Resource, Services, Started, Verdict,
 };
 use crate::cluster::request::ChangeMerge;
-use crate::cluster::{MergeChange, Refusal};
+use crate::cluster::{Image, MergeChange, Refusal};
 
 impl Call for MergeTopicRequest {
     type Response = MergeTopicResponse;
@@ -46,8 +46,10 @@ async fn take_step(
         AuditedChanges::begin(context, validate_only, [Intent::on_cluster(detail.clone())]);
     let request = ChangeMerge { topic, newer, change, validate_only };
     audited.check(services.metadata.execute(request, context.timeout).await)?;
-    audited.conclude([Effect::Stored]);
-    if !validate_only {
+    let mark_in = |image: &Image| image.topic(topic).map(|topic| topic.merge());
+    let has_changed = !validate_only && mark_in(&services.metadata.image()) != mark_in(&image);
+    audited.conclude([Effect::stored_if(has_changed)]);
+    if has_changed {
         tracing::info!("{detail}");
         wait_for_image(services, services.table.watch_image_applied(), deadline).await;
     }

@@ -33,7 +33,8 @@ fn deleted_topic_is_restored_in_place_of_a_newer_topic() {
         http.get("/").good().text().contains("deleted and created again")
     });
     let restore = |fields: &[(&str, &str)]| http.form(&format!("{path}/restore"), fields);
-    let taken = restore(&[("name", "")]).failed(409, &["restore-displace"]).text();
+    let taken =
+        restore(&[("name", "")]).failed(409, &["restore-displace", "events --merge"]).text();
     assert_eq!(text(&taken, "form-error").trim(), "another topic has the name events now");
     assert!(text(&taken, "delete-form").contains("The newer topic of this name stays"), "{taken}");
     let refused = restore(&[("displace", "<b>")]).failed(400, &["&lt;b&gt;"]).text();
