@@ -18,6 +18,7 @@ mod moves;
 mod queues;
 mod registry;
 mod remote;
+mod replica_compaction;
 mod survey;
 mod topic;
 mod transactions;
@@ -387,8 +388,9 @@ impl Admin {
         })
     }
 
-    /// Requests a compaction run for a partition. Returns the current state at once; the run
-    /// continues until [`waits`](CompactionStatus::waits) is false.
+    /// Requests a compaction run at a partition's leader. Returns the current state at once; the
+    /// run continues until [`waits`](CompactionStatus::waits) is false. Followers need
+    /// [`compact_replica`](Self::compact_replica).
     pub async fn compact(
         &self,
         topic: &str,

@@ -1,11 +1,12 @@
-//! `thalweg topic compact`: starts a compaction and waits until it is complete.
+//! `thalweg topic compact`: starts a compaction on every replica, and waits until all are complete.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
-use thalweg_client::CompactionStatus;
+use thalweg_client::{Admin, BrokerId, CompactionStatus, DescribedTopic};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
@@ -36,12 +37,12 @@ pub(crate) struct CompactArgs {
     connect: Connect,
 }
 
-/// The compaction state of one partition.
+/// The compaction state of one partition. The figures are those of its leader.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub(crate) struct Row {
     partition: i32,
-    /// Whether a requested run has not ended yet.
+    /// Whether a requested run has not ended yet on some replica.
     waits: bool,
     /// The successful runs since the broker started.
     runs: u64,
@@ -55,8 +56,10 @@ pub(crate) struct Row {
     before_bytes: u64,
     /// The size of their replacements.
     after_bytes: u64,
-    /// The reason why the last run failed.
+    /// The reason why the last run failed on some replica.
     failure: Option<String>,
+    /// The brokers whose replicas were left out, because they are not in sync or did not answer.
+    skipped_brokers: Vec<i32>,
 }
 
 impl Row {
@@ -71,6 +74,75 @@ impl Row {
             before_bytes: status.before_bytes,
             after_bytes: status.after_bytes,
             failure: status.failure,
+            skipped_brokers: Vec::new(),
+        }
+    }
+}
+
+/// Asks the replicas of a topic.
+struct ReplicaCompactions {
+    admin: Admin,
+    topic: DescribedTopic,
+    /// The error of each follower that has failed to answer. It is not asked again.
+    failed_brokers: BTreeMap<BrokerId, String>,
+}
+
+impl ReplicaCompactions {
+    /// The state of a partition; with `starts_runs`, after a request for a run on each replica.
+    async fn ask(&mut self, partition: i32, starts_runs: bool) -> Result<Row, Failure> {
+        let name = self.topic.name.as_str();
+        let status = if starts_runs {
+            self.admin.compact(name, partition).await?
+        } else {
+            self.admin.compaction_status(name, partition).await?
+        };
+        let mut row = Row::new(partition, status);
+        let described = self.topic.partitions.iter().find(|it| it.partition.get() == partition);
+        let Some(described) = described.cloned() else { return Ok(row) };
+        for broker in described.replicas.into_iter().filter(|it| *it != described.leader) {
+            let is_asked =
+                described.isr.contains(&broker) && !self.failed_brokers.contains_key(&broker);
+            let status = if is_asked {
+                self.ask_follower(partition, broker, starts_runs).await
+            } else {
+                None
+            };
+            let Some(status) = status else {
+                row.skipped_brokers.push(broker.get());
+                continue;
+            };
+            row.waits |= status.waits;
+            let failure = status.failure.map(|failure| format!("broker {broker}: {failure}"));
+            row.failure = row.failure.or(failure);
+        }
+        Ok(row)
+    }
+
+    async fn ask_follower(
+        &mut self,
+        partition: i32,
+        broker: BrokerId,
+        starts_run: bool,
+    ) -> Option<CompactionStatus> {
+        let topic = self.topic.id;
+        let status = if starts_run {
+            self.admin.compact_replica(topic, partition, broker).await
+        } else {
+            self.admin.replica_compaction_status(topic, partition, broker).await
+        };
+        status.map_err(|error| self.failed_brokers.insert(broker, error.to_string())).ok()
+    }
+
+    fn note_skipped(&self, console: &Console, rows: &[Row]) {
+        let skipped: BTreeSet<i32> =
+            rows.iter().flat_map(|row| row.skipped_brokers.clone()).collect();
+        for broker in skipped {
+            let error = self.failed_brokers.get(&BrokerId::new(broker));
+            let reason = error.map_or("it has replicas that are not in sync", String::as_str);
+            console.note(&format!(
+                "note: left out broker {broker}, which may keep older values until its own next \
+                 run: {reason}"
+            ));
         }
     }
 }
@@ -78,30 +150,26 @@ impl Row {
 impl CompactArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let described = admin.describe_topic(&self.name).await?.partitions;
+        let topic = admin.describe_topic(&self.name).await?;
         let partitions: Vec<i32> = match self.partition {
             Some(partition) => vec![partition],
-            None => described.iter().map(|it| it.partition.get()).collect(),
+            None => topic.partitions.iter().map(|it| it.partition.get()).collect(),
         };
+        let mut replicas = ReplicaCompactions { admin, topic, failed_brokers: BTreeMap::new() };
         let mut rows = Vec::new();
-        for partition in &partitions {
-            let status = if self.status {
-                admin.compaction_status(&self.name, *partition).await?
-            } else {
-                admin.compact(&self.name, *partition).await?
-            };
-            rows.push(Row::new(*partition, status));
+        for partition in partitions {
+            rows.push(replicas.ask(partition, !self.status).await?);
         }
         if !self.no_wait && !self.status {
             for row in &mut rows {
                 while row.waits {
                     tokio::time::sleep(ASK_AGAIN).await;
-                    let status = admin.compaction_status(&self.name, row.partition).await?;
-                    *row = Row::new(row.partition, status);
+                    *row = replicas.ask(row.partition, false).await?;
                 }
             }
         }
         show(console, &rows)?;
+        replicas.note_skipped(console, &rows);
         let failed = rows.iter().filter(|row| row.failure.is_some()).count();
         if failed > 0 {
             let of = rows.len();

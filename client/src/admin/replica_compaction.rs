@@ -1,0 +1,64 @@
+//! Compaction on single replicas. Each replica compacts its own log, and
+//! [`Admin::compact`] asks only the leader.
+
+use futures_util::future::BoxFuture;
+use thalweg_protocol::native::{CompactTopic, CompactTopicsRequest};
+use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicId};
+
+use super::{Admin, CompactionStatus};
+use crate::error::AdminError;
+use crate::record::Partition;
+use crate::router::{Target, only};
+
+impl Admin {
+    /// Like [`Admin::compact`], for the replica on `broker`.
+    pub async fn compact_replica(
+        &self,
+        topic: TopicId,
+        partition: impl Into<Partition>,
+        broker: BrokerId,
+    ) -> Result<CompactionStatus, AdminError> {
+        self.ask_replica_compaction(topic, partition.into().0, broker, true).await
+    }
+
+    /// Like [`Admin::compaction_status`], for the replica on `broker`.
+    pub async fn replica_compaction_status(
+        &self,
+        topic: TopicId,
+        partition: impl Into<Partition>,
+        broker: BrokerId,
+    ) -> Result<CompactionStatus, AdminError> {
+        self.ask_replica_compaction(topic, partition.into().0, broker, false).await
+    }
+
+    fn ask_replica_compaction(
+        &self,
+        topic: TopicId,
+        partition: PartitionIndex,
+        broker: BrokerId,
+        run: bool,
+    ) -> BoxFuture<'_, Result<CompactionStatus, AdminError>> {
+        Box::pin(async move {
+            let what = if run { "compact" } else { "get the compaction state of" };
+            let operation = format!("{what} partition {partition} on broker {broker}");
+            let known = self.router.image();
+            if known.address(broker).is_none() {
+                // If the refresh fails, the broker stays unknown.
+                drop(self.router.refresh(known.version).await);
+            }
+            // `Target::Broker` would take the answer of another broker instead.
+            let Some(address) = self.router.image().address(broker).cloned() else {
+                let message = "the cluster has no such broker that runs".to_owned();
+                return Err(AdminError::Refused { operation, code: ErrorCode::NotLeader, message });
+            };
+            let topics = vec![CompactTopic { topic, partitions: vec![partition] }];
+            let request = CompactTopicsRequest { topics, run };
+            self.router
+                .ask_cluster(&operation, Target::Among(&[address]), &request, |answer, _| {
+                    let mut compacted = only(only(answer.topics)?.partitions)?;
+                    compacted.error.take().map_or_else(|| Ok(CompactionStatus::new(compacted)), Err)
+                })
+                .await
+        })
+    }
+}
