@@ -119,7 +119,7 @@ impl World {
     /// Whether every replica on a damaged disk is repaired, and has joined its ISR or leads.
     pub fn has_healed(&mut self) -> bool {
         let image = self.invariants.image();
-        for machine in self.machines.iter_mut().filter(|it| it.is_damaged) {
+        for machine in self.machines.iter_mut().filter(|it| it.has_damage()) {
             let broker = broker_of(machine.index);
             let replicas = machine.process.as_ref().and_then(|it| it.replicas.as_ref());
             let is_ready = replicas.is_some_and(|it| !it.needs_healing())
@@ -128,9 +128,11 @@ impl World {
                 let entry = image.partition(*at).filter(|it| it.replica(broker).is_some());
                 entry.is_none_or(|it| it.isr.contains(&broker) && !it.recovering.contains(&broker))
             };
-            machine.is_damaged = !(is_ready && self.partitions.iter().all(is_in_sync));
+            if is_ready && self.partitions.iter().all(is_in_sync) {
+                machine.forget_damage();
+            }
         }
-        !self.machines.iter().any(|it| it.is_damaged)
+        !self.machines.iter().any(Machine::has_damage)
     }
 
     /// Empties the logs as far as the checks allow, and then ends all brokers. No disk is damaged.

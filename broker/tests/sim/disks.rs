@@ -72,7 +72,7 @@ impl World {
         // The start restores the folder of an earlier replica, and rightly finds that this folder
         // lacks the records that the checkpoints describe.
         let stray = folder.with_file_name(FolderName::stray(at).to_string());
-        self.machines[index].is_damaged |= disk.exists(&stray);
+        self.machines[index].damaged_replicas.extend(disk.exists(&stray).then_some(at));
         self.history.log(Node::Broker(index), || format!("lost {}", folder.display()));
         true
     }

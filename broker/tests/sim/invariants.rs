@@ -86,6 +86,7 @@ impl Invariants {
         self.ages.observe(&machines[index], now);
         let time_of_process = machines[index].time_of_process(now);
         let is_damaged = machines[index].is_damaged;
+        let damaged_replicas = machines[index].damaged_replicas.clone();
         let Some(process) = &mut machines[index].process else { return Ok(()) };
         self.check_metadata(process, now)?;
         self.check_lease(process, now, time_of_process)?;
@@ -114,7 +115,8 @@ impl Invariants {
                         self.check_replaced(index, process, &partition, (now, time_of_process))
                     })
                     .and_then(|()| {
-                        ensure(is_damaged || !partition.is_damaged(), || {
+                        let is_excused = is_damaged || damaged_replicas.contains(&partition.at());
+                        ensure(is_excused || !partition.is_damaged(), || {
                             format!("an intact disk has the damage {:?}", partition.damage())
                         })
                     })
@@ -308,7 +310,7 @@ impl Invariants {
     /// only if the demands on them have changed.
     fn check_electable(&mut self, machines: &[Machine], acted: usize) -> CheckResult {
         let mut has_failed = [None; BROKERS_MAX];
-        let damaged = std::array::from_fn(|it| machines.get(it).is_some_and(|it| it.is_damaged));
+        let damaged = std::array::from_fn(|it| machines.get(it).is_some_and(Machine::has_damage));
         let before = std::mem::replace(&mut self.electable_in, (Arc::clone(&self.image), damaged));
         let is_same_cluster = Arc::ptr_eq(&before.0, &self.image) && before.1 == damaged;
         for (at, expected) in &mut self.expected {
@@ -334,7 +336,9 @@ impl Invariants {
                 let is_alive = machines[index].process.is_some()
                     && machines[index].incarnation() == known.incarnation
                     && !*has_failed[index].get_or_insert_with(|| machines[index].has_failed());
-                if !is_alive || machines[index].is_damaged && entry.recovering.contains(broker) {
+                if !is_alive
+                    || machines[index].may_be_damaged(*at) && entry.recovering.contains(broker)
+                {
                     continue;
                 }
                 let mut none = ObservedLog::default();

@@ -1,5 +1,6 @@
 //! One machine. Its disk and wall clock outlive the broker process.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -108,6 +109,8 @@ pub struct Machine {
     /// The disk has lost synced records, and not all of its replicas have been compared or repaired
     /// since.
     pub is_damaged: bool,
+    /// The same for single replicas, on a disk that is otherwise intact.
+    pub damaged_replicas: BTreeSet<TopicPartition>,
     /// A script keeps the broker from repairing its logs.
     pub delays_repairs: bool,
     /// An older copy of the disk, with the number of the broker start that was current when it was
@@ -171,6 +174,7 @@ impl Machine {
             armed: None,
             may_lack_replicas: false,
             is_damaged: false,
+            damaged_replicas: BTreeSet::new(),
             delays_repairs: false,
             copy: None,
             last_mark: None,
@@ -242,6 +246,19 @@ impl Machine {
             while partition.reclaim()? == Reclaiming::Continues {}
         }
         Ok(())
+    }
+
+    pub fn has_damage(&self) -> bool {
+        self.is_damaged || !self.damaged_replicas.is_empty()
+    }
+
+    pub fn may_be_damaged(&self, partition: TopicPartition) -> bool {
+        self.is_damaged || self.damaged_replicas.contains(&partition)
+    }
+
+    pub fn forget_damage(&mut self) {
+        self.is_damaged = false;
+        self.damaged_replicas.clear();
     }
 
     pub fn node(&self) -> Node {

@@ -50,7 +50,7 @@ impl World {
         machine.presence = Presence::Gone;
         machine.may_lack_replicas = true;
         machine.copy = None;
-        machine.is_damaged = false;
+        machine.forget_damage();
     }
 
     /// Ends the brokers that the cluster has removed.
