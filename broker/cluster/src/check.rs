@@ -106,8 +106,8 @@ pub(crate) fn check(
     let mirrors = image.live_topics().filter(|topic| topic.is_mirror()).count();
     let mut result = CheckResult { mirrors, ..CheckResult::default() };
     if !contact.is_current {
-        let message =
-            "no controller confirms that the metadata is current, so no leaderships can move";
+        let message = "no controller confirms that the metadata is current, so no leaderships can \
+                       move; retention and compaction wait, so disks may fill";
         result.add(Problem::new(ProblemKind::NoController, message));
     }
     if let Some(unknown) = stop.filter(|broker| image.broker(*broker).is_none()) {

@@ -20,8 +20,12 @@ use crate::peers::HeartbeatReply;
 /// The maximum age of a response.
 pub const LEASE_MAX: Duration = Duration::from_secs(1);
 
-/// The number of responses to keep. They reach back for many seconds, so that a slow disk has the
-/// time to store an entry.
+/// The maximum age of a response by which records may be removed. Removals are in no hurry, so
+/// they must also run over links that are too slow for [`LEASE_MAX`].
+pub const SETTINGS_AGE_MAX: Duration = Duration::from_secs(3);
+
+/// The number of different responses to keep. They reach back for many seconds, so that a slow disk
+/// has the time to store an entry.
 const ANSWERS_MAX: usize = 64;
 
 /// The state of this broker according to the controller.
@@ -68,7 +72,22 @@ impl Lease {
         self.until(stored.min(applied)).is_some_and(|until| now < until)
     }
 
-    fn answered(&mut self, sent: Monotonic, last: MetadataIndex) {
+    /// The time until which the settings of the replicas may remove records. The arguments are
+    /// those of [`Self::is_current`].
+    pub fn settings_current_until(
+        &self,
+        stored: MetadataIndex,
+        applied: MetadataIndex,
+    ) -> Option<Monotonic> {
+        self.confirmed(stored.min(applied)).map(|sent| sent.plus(SETTINGS_AGE_MAX))
+    }
+
+    /// Notes that no entry after `last` existed at the time `sent`.
+    pub(crate) fn answered(&mut self, sent: Monotonic, last: MetadataIndex) {
+        if let Some((newest, _)) = self.answers.back_mut().filter(|(_, known)| *known == last) {
+            *newest = sent.max(*newest);
+            return;
+        }
         if self.answers.len() == ANSWERS_MAX {
             self.answers.pop_front();
         }
@@ -115,9 +134,22 @@ mod tests {
     fn lease_keeps_newest_answers() {
         let mut lease = Lease::default();
         for number in 0..100 {
-            lease.answered(Monotonic::from_ms(number), MetadataIndex::new(1));
+            lease.answered(Monotonic::from_ms(number), MetadataIndex::new(number));
         }
         assert_eq!(lease.answers.len(), ANSWERS_MAX);
-        assert_eq!(lease.until(MetadataIndex::new(1)), Some(Monotonic::from_ms(1_099)));
+        assert_eq!(lease.until(MetadataIndex::new(99)), Some(Monotonic::from_ms(1_099)));
+    }
+
+    #[test]
+    fn settings_age_from_the_last_applied_answer() {
+        let mut lease = Lease::default();
+        lease.answered(Monotonic::from_ms(100), MetadataIndex::new(5));
+        for sent_ms in 200..=400 {
+            lease.answered(Monotonic::from_ms(sent_ms), MetadataIndex::new(7));
+        }
+        let stored = MetadataIndex::new(7);
+        let until = |applied| lease.settings_current_until(stored, MetadataIndex::new(applied));
+        let expected = [None, Some(3_100), Some(3_400)].map(|ms| ms.map(Monotonic::from_ms));
+        assert_eq!([4, 6, 7].map(until), expected);
     }
 }

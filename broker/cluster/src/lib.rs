@@ -81,7 +81,7 @@ pub use forming::{
 };
 pub use handle::MetadataHandle;
 pub use identity::{Claim, Found, IdentityError, StartRole, start_role};
-pub use lease::{BrokerStatus, LEASE_MAX, Lease};
+pub use lease::{BrokerStatus, LEASE_MAX, Lease, SETTINGS_AGE_MAX};
 pub use liveness::{HEARTBEAT_INTERVAL, Liveness, LivenessOptions, Verdict};
 pub use log::file_log::{FileMetadataLog, FileMetadataLogOptions};
 pub use log::log_folder::set_metadata_aside;

@@ -150,6 +150,10 @@ defects! {
     ReadAboveHighWatermark = "read-above-high-watermark",
     /// Delete records above the high watermark.
     DeleteAboveHighWatermark = "delete-above-high-watermark",
+    /// Remove records by settings that no controller has confirmed lately.
+    RemoveByOldSettings = "remove-by-old-settings",
+    /// Finish a compaction although the topic's settings keep more records by now.
+    FinishOutdatedCompaction = "finish-outdated-compaction",
     /// Remove a tombstone the first time that compaction reads it.
     DropTombstoneEarly = "drop-tombstone-early",
     /// Measure the age of a tombstone by its segment's newest record, instead of by the horizon in
@@ -279,6 +283,8 @@ defects! {
     CommitByProposedIsr = "commit-by-proposed-isr",
     /// Let a follower of a `synced` topic join and stay in the ISR by unsynced records.
     JoinUnsynced = "join-unsynced",
+    /// Let a follower join the ISR although it has deleted records that the leader keeps.
+    JoinWithLaterStart = "join-with-later-start",
     /// Let a follower join the ISR below the start of the epoch.
     JoinBelowEpochStart = "join-below-epoch-start",
     /// Drop a pending ISR proposal with any new metadata image.

@@ -107,10 +107,13 @@ impl Groups {
     /// Deletes expired offsets. Checks all groups, so call it rarely.
     pub(crate) fn clean(&mut self, context: &GroupContext<'_>) -> Round {
         self.former_topics(context).note_all_departures();
-        if let Some(time) = context.expiry_time() {
-            self.commits(context).expire_offsets(time);
+        // Outdated metadata may lack a topic, or not show that a topic is in the trash.
+        if context.has_current_lease {
+            if let Some(time) = context.expiry_time() {
+                self.commits(context).expire_offsets(time);
+            }
+            self.commits(context).expire_topics();
         }
-        self.commits(context).expire_topics();
         self.queues(context).follow_all_topic_names();
         self.check_totals();
         self.finish_round(context)

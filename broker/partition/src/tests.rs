@@ -16,6 +16,7 @@ mod mirror;
 mod missing;
 mod node;
 mod overruled;
+mod removals;
 mod tiering;
 mod transactions;
 

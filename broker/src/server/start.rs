@@ -193,6 +193,7 @@ impl Broker {
         let clock_watch = parts.watch_clock();
         let vitals = parts.vitals();
         let lease = parts.join_cluster(Arc::clone(&vitals));
+        parts.require_current_settings(&lease);
         show_controller(&lease, &parts.listening.metrics);
         parts.follow_recoveries();
         parts.retire_if_removed();

@@ -13,6 +13,8 @@
 //!   duplicated or reordered, in topics of each kind and with every codec; the copy of each broker
 //!   is checked.
 //! - `controller`: The same as `leaders` when one controller after the other is killed or stopped.
+//! - `corrections`: A broker that is cut off removes nothing by its old settings, and a requested
+//!   compaction reaches every replica.
 //! - `crash_of_all`: All brokers are killed, and one disk has a wrong bit, lacks its last bytes, or
 //!   is an older copy. No record is lost, and a replica that halts prints a command that works.
 //! - `damage`: A new replica can copy a log with damaged records on its leader's disk: it gets them
@@ -63,6 +65,7 @@ mod clocks;
 mod commands;
 mod controller;
 mod copy;
+mod corrections;
 mod crash_of_all;
 mod damage;
 mod described;

@@ -54,7 +54,8 @@ macro_rules! kinds {
 
 kinds! {
     // the metadata
-    /// No controller confirms that the metadata is current.
+    /// No controller confirms that the metadata is current. Retention and compaction wait, so disks
+    /// may fill.
     NoController = "no-controller", Problem, ["ThalwegNoController"],
         "start the voters that are down; if they run, check the network between them, and their disks";
     /// The healthy voters are, or would be, no majority.

@@ -48,6 +48,8 @@ pub struct Heartbeats {
     options: HeartbeatsOptions,
     /// The lease is consistent even after a panic, because no step leaves it half changed.
     lease: Mutex<Lease>,
+    /// The last entries that this broker has seen as the only voter.
+    own_confirmations: Mutex<Lease>,
     status: watch::Sender<BrokerStatus>,
     outage: Outage,
 }
@@ -56,7 +58,13 @@ impl Heartbeats {
     /// Nothing is sent before [`Self::run`].
     pub fn new(options: HeartbeatsOptions) -> Self {
         let status = watch::Sender::new(BrokerStatus::NoResponse);
-        Self { options, lease: Mutex::default(), status, outage: Outage::default() }
+        Self {
+            options,
+            lease: Mutex::default(),
+            own_confirmations: Mutex::default(),
+            status,
+            outage: Outage::default(),
+        }
     }
 
     /// Sends heartbeats until `stop`. A single broker sends none.
@@ -113,6 +121,25 @@ impl Heartbeats {
         }
         let image_applied = MetadataIndex::new(*self.options.image_applied.borrow());
         self.lease.locked().is_current(image.index(), image_applied, self.options.clock.now())
+    }
+
+    /// Whether the replicas have settings by which they may remove records now. The only voter
+    /// needs no heartbeat for that, because no other broker can change the metadata.
+    pub fn has_current_settings(&self) -> bool {
+        let HeartbeatsOptions { broker, metadata, image_applied, clock, .. } = &self.options;
+        // Before the image, which is then at least as new as this time.
+        let now = clock.now();
+        let image = metadata.image();
+        let applied = MetadataIndex::new(*image_applied.borrow());
+        let lease = if image.voting_brokers() == [*broker] {
+            let mut own = self.own_confirmations.locked();
+            own.answered(now, image.index());
+            own
+        } else {
+            self.lease.locked()
+        };
+        let until = lease.settings_current_until(image.index(), applied);
+        until.is_some_and(|until| now < until)
     }
 
     /// The latest time at which this broker's image is known to have been complete.

@@ -115,7 +115,8 @@ pub struct SteppedCompactor(Worker);
 impl SteppedCompactor {
     /// Compacts the logs that are due, and returns them.
     pub fn run(&self) -> Vec<TopicPartition> {
-        let due = self.0.due();
+        let mut due = self.0.due();
+        due.retain(|_| self.0.table.has_current_settings());
         for partition in &due {
             self.0.compact(partition, false);
         }
@@ -139,15 +140,18 @@ impl Worker {
         while self.wait_for_round() {
             self.serve_asked();
             let mut due = self.due();
-            while !due.is_empty() && self.shared.wait(Duration::ZERO, false) {
+            while !due.is_empty()
+                && self.table.has_current_settings()
+                && self.shared.wait(Duration::ZERO, false)
+            {
                 due = self.compact_until_asked(&due, runs_max);
                 self.serve_asked();
             }
         }
     }
 
-    /// Compacts up to `runs_max` logs at a time. Begins no run after a request or a stop, and
-    /// returns the logs that are left then.
+    /// Compacts up to `runs_max` logs at a time. Begins no run after a request or a stop, or
+    /// without current settings, and returns the logs that are left then.
     fn compact_until_asked(&self, due: &[Arc<Partition>], runs_max: usize) -> Vec<Arc<Partition>> {
         let mut by_directory: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for partition in due {
@@ -158,7 +162,7 @@ impl Worker {
         let runs_per_disk = (runs_max / self.table.directories().len().max(1)).max(1);
         let runs = (runs_per_disk * lists.len()).min(runs_max).min(due.len());
         let compact = |partition: &&Arc<Partition>| {
-            if self.shared.is_asked_or_stopped() {
+            if self.shared.is_asked_or_stopped() || !self.table.has_current_settings() {
                 return Some(Arc::clone(partition));
             }
             self.compact_within(partition, false, self.options.memory_bytes_max / runs);
@@ -172,10 +176,11 @@ impl Worker {
     /// Waits for the end of the interval or for a request. Returns false after a stop.
     fn wait_for_round(&self) -> bool {
         let mut left = self.options.interval;
-        while self.shared.wait(left.min(LOOK_FOR_COPIES), true) {
+        while self.shared.wait(left.min(LOOK_FOR_COPIES), self.table.has_current_settings()) {
             self.compact_new_copies();
             left = left.saturating_sub(LOOK_FOR_COPIES);
-            if left.is_zero() || !self.shared.state.locked().asked.is_empty() {
+            let is_asked = !self.shared.state.locked().asked.is_empty();
+            if left.is_zero() || is_asked && self.table.has_current_settings() {
                 return true;
             }
         }
@@ -195,7 +200,8 @@ impl Worker {
             let end = partition.repair_state().replaced_cleaned_end();
             let is_ready = end > Offset::ZERO
                 && end <= partition.high_watermark().min(partition.tombstones_kept_from())
-                && self.clock.trusted_time().is_some();
+                && self.clock.trusted_time().is_some()
+                && self.table.has_current_settings();
             if !is_ready {
                 partition.directory().has_new_copies.fetch_or(end > Offset::ZERO, Ordering::AcqRel);
                 continue;
@@ -212,9 +218,11 @@ impl Worker {
         }
     }
 
-    /// Runs the requested compactions.
+    /// Runs the requested compactions. They stay requested while the settings are not current.
     fn serve_asked(&self) {
-        while let Some(at) = self.shared.next_asked() {
+        while self.table.has_current_settings()
+            && let Some(at) = self.shared.next_asked()
+        {
             match self.table.get(at) {
                 Ok(partition) => {
                     self.make_stable(&partition);
@@ -316,7 +324,14 @@ impl Worker {
         let request = partition.compaction_request(expiry_time, self.clock.stamp());
         let request = CompactionRequest { memory_bytes_max, is_asked, ..request };
         let mut throttle = Throttle::new(begun);
+        let Some(rules) = partition.settings().log.compaction else {
+            return self.note(at, |log| log.is_asked = false);
+        };
         let mut pace = |bytes: u64| {
+            // The run would find that out itself, but only after it has read all keys.
+            if !rules.may_continue_under(partition.settings().log.compaction) {
+                return false;
+            }
             // Parallel runs share the rate.
             let bytes = bytes * self.shared.running.load(Ordering::Relaxed);
             let until = throttle.spend(bytes, self.options.bytes_per_second_max);
@@ -326,7 +341,18 @@ impl Worker {
         self.shared.running.fetch_add(1, Ordering::Relaxed);
         let outcome = partition.compact_keeping(expiry_time.is_none(), &request, &mut pace);
         self.shared.running.fetch_sub(1, Ordering::Relaxed);
-        let took = self.clock.now().since(begun);
+        self.record(partition, outcome, is_asked, self.clock.now().since(begun));
+    }
+
+    /// Records the outcome of a run, and decides whether and when the run is repeated.
+    fn record(
+        &self,
+        partition: &Partition,
+        outcome: Result<CompactionStats, CompactionError>,
+        is_asked: bool,
+        took: Duration,
+    ) {
+        let at = partition.at();
         match outcome {
             Ok(stats) => {
                 self.metrics.ran(took);
@@ -356,6 +382,9 @@ impl Worker {
                     self.metrics.failed();
                     tracing::warn!(%partition, "compaction was interrupted each time that it began");
                 }
+            }
+            Err(CompactionError::SettingsUnconfirmed) if is_asked => {
+                self.shared.state.locked().asked.insert(at);
             }
             Err(error) if error.is_passing() => self.note(at, |log| log.is_asked = false),
             Err(error) => {

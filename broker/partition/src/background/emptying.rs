@@ -67,7 +67,7 @@ impl Emptying {
     }
 
     fn retain(&mut self, partition: Arc<Partition>, table: &Table, clock: &dyn Clock) {
-        if let Err(error) = partition.retain_exactly(clock, table.has_current_settings()) {
+        if let Err(error) = partition.retain_exactly(clock, table.has_shared_defaults()) {
             report(&partition, &error);
         }
         if let Some(share) = partition.deleted_share() {

@@ -18,6 +18,10 @@ const TICK: Duration = Duration::from_millis(500);
 /// two of these intervals.
 const FRESH_FOR: Duration = Duration::from_secs(30);
 
+/// The interval at which all deleted records are removed from the segments that they share with
+/// other records. Each time, a log copies at most the rest of one segment.
+const ERASURE_INTERVAL: Duration = Duration::from_hours(12);
+
 /// The intervals of periodic work.
 #[derive(Clone, Copy, Debug)]
 pub struct MaintenanceOptions {
@@ -47,16 +51,7 @@ impl Maintenance {
         let ticking = StoppableThread::start(tasks, "ticks", run)?;
         let mut threads = vec![ticking];
         for directory in table.directories() {
-            let rounds = Rounds {
-                options,
-                table: Arc::clone(table),
-                directory: Arc::clone(directory),
-                clock: Arc::clone(clock),
-                emptying: Emptying::default(),
-                last_checkpoint: Monotonic::ZERO,
-                last_retention: Monotonic::ZERO,
-                last_freshness_expiry: Monotonic::ZERO,
-            };
+            let rounds = Rounds::new(options, table, directory, clock);
             let run = move |signal| rounds.run(&signal);
             threads.push(StoppableThread::start(tasks, "maintenance", run)?);
         }
@@ -80,7 +75,8 @@ fn tick(table: &Table, clock: &dyn Clock, signal: &StopSignal) {
     }
 }
 
-struct Rounds {
+/// The periodic work on one log directory.
+pub(crate) struct Rounds {
     options: MaintenanceOptions,
     table: Arc<Table>,
     directory: Arc<Directory>,
@@ -88,10 +84,35 @@ struct Rounds {
     emptying: Emptying,
     last_checkpoint: Monotonic,
     last_retention: Monotonic,
+    /// Whether the last check of the retention has lacked current settings.
+    is_retention_held: bool,
+    /// By the clock's uptime. A broker may never run for a whole interval, so it begins with an
+    /// erasure.
+    next_erasure: Monotonic,
     last_freshness_expiry: Monotonic,
 }
 
 impl Rounds {
+    pub(crate) fn new(
+        options: MaintenanceOptions,
+        table: &Arc<Table>,
+        directory: &Arc<Directory>,
+        clock: &Arc<dyn Clock>,
+    ) -> Self {
+        Self {
+            options,
+            table: Arc::clone(table),
+            directory: Arc::clone(directory),
+            clock: Arc::clone(clock),
+            emptying: Emptying::default(),
+            last_checkpoint: Monotonic::ZERO,
+            last_retention: Monotonic::ZERO,
+            is_retention_held: false,
+            next_erasure: Monotonic::ZERO,
+            last_freshness_expiry: Monotonic::ZERO,
+        }
+    }
+
     fn run(mut self, signal: &StopSignal) {
         let tick = TICK.min(self.options.checkpoint_interval).min(self.options.retention_interval);
         while signal.wait(tick).is_ok() {
@@ -100,7 +121,7 @@ impl Rounds {
     }
 
     /// Does the work that is due.
-    fn round(&mut self) {
+    pub(crate) fn round(&mut self) {
         let now = self.clock.now();
         self.directory.dir().check_space();
         self.emptying.round(&self.table, self.directory.dir(), &*self.clock);
@@ -108,9 +129,12 @@ impl Rounds {
             self.last_checkpoint = now;
             self.table.checkpoint(&self.directory);
         }
-        if now.since(self.last_retention) >= self.options.retention_interval {
+        let has_current_settings = self.table.has_current_settings();
+        let resumes = self.is_retention_held && has_current_settings;
+        if resumes || now.since(self.last_retention) >= self.options.retention_interval {
             self.last_retention = now;
             self.retain();
+            self.is_retention_held = !has_current_settings || !self.table.has_current_settings();
         }
         if now.since(self.last_freshness_expiry) >= FRESH_FOR {
             self.last_freshness_expiry = now;
@@ -120,8 +144,14 @@ impl Rounds {
         }
     }
 
-    /// Deletes the records that are past their retention.
+    /// Deletes the records that are past their retention, and begins to free the bytes of deleted
+    /// records.
     fn retain(&mut self) {
+        let uptime = self.clock.uptime();
+        let erases = uptime >= self.next_erasure;
+        if erases {
+            self.next_erasure = uptime.plus(ERASURE_INTERVAL);
+        }
         for partition in self.table.held_by(self.directory.dir().directory_id()) {
             match partition.clean(&*self.clock) {
                 Ok(0) => {}
@@ -131,7 +161,8 @@ impl Rounds {
                     thalweg_base::warn_or_debug!(is_new, %partition, %error, "retention failed; trying again");
                 }
             }
-            if partition.has_overdue_bytes(&*self.clock) {
+            let is_erased = erases && partition.deleted_share().is_some();
+            if is_erased || partition.has_overdue_bytes(&*self.clock) {
                 self.emptying.begin(partition);
             }
         }

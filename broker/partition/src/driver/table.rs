@@ -87,7 +87,7 @@ pub struct Table {
     inserted: watch::Sender<()>,
     placement: Option<Arc<dyn Placement>>,
     doubts: Doubts,
-    has_current_settings: AtomicBool,
+    has_shared_defaults: AtomicBool,
 }
 
 impl Table {
@@ -102,7 +102,7 @@ impl Table {
             inserted: watch::Sender::new(()),
             placement: None,
             doubts: Doubts::default(),
-            has_current_settings: AtomicBool::new(false),
+            has_shared_defaults: AtomicBool::new(false),
         }
     }
 
@@ -139,13 +139,27 @@ impl Table {
         &self.directories
     }
 
-    /// Whether the partitions are known to have the same settings as their leaders.
-    pub(crate) fn has_current_settings(&self) -> bool {
-        self.has_current_settings.load(Ordering::Relaxed)
+    /// See [`LogDir::has_current_settings`](thalweg_storage::LogDir::has_current_settings).
+    pub fn has_current_settings(&self) -> bool {
+        self.directories.iter().all(|directory| directory.dir().has_current_settings())
     }
 
-    pub fn set_has_current_settings(&self, are_current: bool) {
-        self.has_current_settings.store(are_current, Ordering::Relaxed);
+    /// Lets `check` decide [whether the settings are current](Self::has_current_settings). Call it
+    /// once, before anything removes records.
+    pub fn check_settings_by(&self, check: impl Fn() -> bool + Clone + Send + Sync + 'static) {
+        for directory in &self.directories {
+            directory.dir().check_settings_by(check.clone());
+        }
+    }
+
+    /// Whether all brokers have the same defaults for topics, so that a follower has the settings
+    /// of its leader.
+    pub(crate) fn has_shared_defaults(&self) -> bool {
+        self.has_shared_defaults.load(Ordering::Relaxed)
+    }
+
+    pub fn set_has_shared_defaults(&self, are_shared: bool) {
+        self.has_shared_defaults.store(are_shared, Ordering::Relaxed);
     }
 
     /// The leaderships that another broker may have taken over.

@@ -141,6 +141,16 @@ impl Leader {
         self.isr.is_electable(broker)
     }
 
+    /// Whether `broker` is in the maximal ISR.
+    pub(crate) fn is_in_sync(&self, broker: BrokerId) -> bool {
+        self.isr.is_in_maximal(broker)
+    }
+
+    /// The highest log start that a follower has reported in this epoch.
+    pub(crate) fn latest_follower_start(&self) -> Offset {
+        self.followers.iter().map(FollowerProgress::log_start).max().unwrap_or(Offset::ZERO)
+    }
+
     /// Whether a consumer at `offset` may be sent to the follower on `broker`.
     pub(crate) fn may_redirect(&self, broker: BrokerId, offset: Offset) -> bool {
         let serves = |follower: &FollowerProgress| {

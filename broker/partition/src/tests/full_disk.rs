@@ -15,11 +15,11 @@ pub(super) fn fill_disk(node: &Node) {
     assert!(node.partition.dir().failed("write", &ErrorKind::StorageFull.into()));
 }
 
-fn expire_all(node: &Node, has_current_settings: bool) {
+fn expire_all(node: &Node, has_shared_defaults: bool) {
     let mut settings = Settings::clone(&node.partition.settings());
     settings.log.retention_ms = Some(1);
     node.partition.alter(settings).unwrap();
-    node.partition.retain_exactly(&ManualClock::new(NOW.plus(2)), has_current_settings).unwrap();
+    node.partition.retain_exactly(&ManualClock::new(NOW.plus(2)), has_shared_defaults).unwrap();
 }
 
 /// Both replicas have three committed records.
@@ -52,7 +52,7 @@ fn full_follower_applies_retention_itself() {
     let (leader, follower) = replicated();
     fill_disk(&follower);
     expire_all(&follower, false);
-    assert_eq!(follower.partition.describe().log_start, Offset::ZERO, "it may be cut off");
+    assert_eq!(follower.partition.describe().log_start, Offset::ZERO, "its leader may keep more");
     expire_all(&follower, true);
     assert_eq!(follower.partition.describe().bytes, 0);
     follower.disk.set_capacity(None);

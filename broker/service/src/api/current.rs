@@ -54,3 +54,26 @@ pub(super) async fn wait_until_current(
         Failure::new(ErrorCode::TimedOut, message)
     })
 }
+
+/// Refuses a request that removes records, unless this broker knows the settings in force.
+pub(super) fn check_settings_are_current(services: &Services) -> Result<(), Failure> {
+    if services.table.has_current_settings() {
+        return Ok(());
+    }
+    let message = format!(
+        "broker {} removes no records until a controller confirms the settings of its topics; \
+         see `thalweg cluster check`",
+        services.table.me()
+    );
+    Err(Failure::new(ErrorCode::TimedOut, message))
+}
+
+/// Waits until [`check_settings_are_current`] passes, or until the time is over.
+pub(super) async fn wait_for_current_settings(services: &Services, within: Duration) {
+    let confirmed = async {
+        while !services.table.has_current_settings() {
+            tokio::time::sleep(CHECK_EVERY).await;
+        }
+    };
+    drop(tokio::time::timeout(within, confirmed).await);
+}

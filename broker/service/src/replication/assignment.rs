@@ -40,7 +40,8 @@ pub(super) use self::job::{FinishedJob, Job};
 use self::plan::{Local, Plan, Wanted};
 use crate::base::Clock;
 use crate::cluster::{
-    ControllerRequest, Image, OPERATIONS_SINCE, Topic, UPKEEP_SINCE, WITNESSES_SINCE,
+    ControllerRequest, DEFAULTS_SINCE, Image, OPERATIONS_SINCE, Topic, UPKEEP_SINCE,
+    WITNESSES_SINCE,
 };
 use crate::config::{BrokerConfig, Defaults, TopicConfig, TopicOverrides};
 use crate::metrics::Metrics;
@@ -256,6 +257,7 @@ impl Assignment {
         for topic in &plan.alter {
             self.alter(topic);
         }
+        self.options.table.set_has_shared_defaults(image.metadata_version() >= DEFAULTS_SINCE);
         self.add_replicas(plan);
         self.done = Arc::clone(image);
         self.announce();

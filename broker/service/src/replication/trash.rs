@@ -123,8 +123,9 @@ impl Purger {
 
     /// The purges that this broker would request now.
     fn due(&self, is_controller: bool) -> Vec<Purge> {
+        let has_current_settings = self.table.has_current_settings();
         let image = self.metadata.image();
-        if !image.has_trash() {
+        if !has_current_settings || !image.has_trash() {
             return Vec::new();
         }
         self.due_on(&image, &measure_trash(&self.table, &image), is_controller)

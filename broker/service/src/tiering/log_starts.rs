@@ -23,6 +23,7 @@ use thalweg_tiering::{Chain, Oldest};
 
 use super::led::Led;
 use crate::cluster::StartRaise;
+use crate::partition::Table;
 
 /// The state of a partition that this broker leads.
 #[derive(Clone, Debug)]
@@ -54,6 +55,12 @@ impl RetentionFacts {
             limits: led.settings.retention,
             local: head.map_or_else(Vec::new, |head| reader.ages_from(head.remote_end)),
         }
+    }
+
+    /// Whether the limits are still in force. Ask after reading the time of the round.
+    pub fn is_current(&self, table: &Table) -> bool {
+        let settings = || table.get(self.partition).ok()?.settings().tiering;
+        table.has_current_settings() && settings().is_some_and(|it| it.retention == self.limits)
     }
 }
 

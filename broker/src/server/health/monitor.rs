@@ -15,9 +15,8 @@ use super::diagnosis::{Ailment, Diagnosis, Doubt, Symptoms};
 use super::pulse::Pulse;
 use crate::base::{Clock, Monotonic, Readiness};
 use crate::cluster::{
-    Broker, BrokerStatus, ControllerService, DEFAULTS_SINCE, DirectoryTrouble, HEARTBEAT_INTERVAL,
-    Heartbeats, Image, MetadataHandle, MetadataIndex, OPERATIONS_SINCE, OtherController,
-    find_other_controller,
+    Broker, BrokerStatus, ControllerService, DirectoryTrouble, HEARTBEAT_INTERVAL, Heartbeats,
+    Image, MetadataHandle, MetadataIndex, OPERATIONS_SINCE, OtherController, find_other_controller,
 };
 use crate::metrics::HealthMetrics;
 use crate::partition::{Doubted, Table};
@@ -110,9 +109,6 @@ impl Monitor {
             let other_controller = *other_controller.borrow();
             let symptoms = self.symptoms(&image, other_controller, &mut memory, now);
             self.vitals.is_stuck.store(symptoms.is_stuck(), Ordering::Relaxed);
-            // Before that version, each broker takes the defaults for topics from its own file.
-            let are_shared = image.metadata_version() >= DEFAULTS_SINCE;
-            self.vitals.table.set_has_current_settings(are_shared && self.heartbeats.is_current());
             let treatment = diagnosis.step(&symptoms, now);
             self.doubt(&image, treatment.doubt, now);
             self.gate.set_shut(treatment.doubt == Doubt::All);

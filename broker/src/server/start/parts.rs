@@ -78,6 +78,14 @@ impl Parts {
         supervised(&self.listening.metrics).spawn(name, self.listening.control.handle(), task);
     }
 
+    /// Makes all removals of records wait for the controller's confirmation of the settings.
+    pub(super) fn require_current_settings(&self, lease: &Arc<Heartbeats>) {
+        // The heartbeats hold the table.
+        let lease = Arc::downgrade(lease);
+        let check = move || lease.upgrade().is_some_and(|lease| lease.has_current_settings());
+        self.table.check_settings_by(check);
+    }
+
     /// Opens the partitions, then starts the thread that applies changes of the metadata.
     pub(super) fn assign(&self) -> Result<JoinHandle<()>, StartError> {
         let Listening { config, clock, metrics, control, data, stop, .. } = &self.listening;

@@ -33,6 +33,11 @@ pub enum CompactionError {
     Interrupted,
     #[error("the log was closed meanwhile")]
     Closed,
+    #[error("the topic's settings have changed, and keep more records")]
+    SettingsChanged,
+    /// See [`LogDir::has_current_settings`](crate::LogDir::has_current_settings).
+    #[error("no controller confirms the topic's settings")]
+    SettingsUnconfirmed,
 }
 
 impl CompactionError {
@@ -53,6 +58,13 @@ impl CompactionError {
 
     /// Whether the log and its disk are fine, so that the next run may succeed.
     pub const fn is_passing(&self) -> bool {
-        matches!(self, Self::Stopped | Self::Interrupted | Self::Closed)
+        matches!(
+            self,
+            Self::Stopped
+                | Self::Interrupted
+                | Self::Closed
+                | Self::SettingsChanged
+                | Self::SettingsUnconfirmed
+        )
     }
 }

@@ -7,7 +7,11 @@
 //! tombstone's batch gets its horizon, and so are all batches of a transaction before its marker
 //! gets one. A horizon counts only once a pass has recorded its end above the batch, so the pass
 //! after a crash sets the horizon again.
+//!
+//! A run may take hours. So each group replaces its segments only if the log's options still permit
+//! that, and are known to be current.
 
+use std::cell::Cell;
 use std::collections::HashSet;
 use std::io;
 use std::path::Path;
@@ -29,7 +33,7 @@ use super::swap::{FileChain, exchange};
 use super::transactions::{Aborts, KeptTransactions};
 use crate::error::LogError;
 use crate::fs::is_full;
-use crate::log::{CompactionOptions, LogOptions};
+use crate::log::{CompactionOptions, Log, LogOptions};
 use crate::producer::Abort;
 use crate::read::{LogReader, ScrubPosition};
 use crate::segment::{Segment, Segments, Tombstones};
@@ -252,12 +256,42 @@ impl Run<'_> {
             return Err(CompactionError::Interrupted);
         }
         let bytes = output.bytes();
-        let keeps = |abort: &Abort| self.rewrite.transactions.has_batches(abort);
-        exchange(self.reader, self.with_log, group, &chain, output, &[], keeps)?;
+        self.exchange_if_permitted(group, &chain, output)?;
         self.totals.groups += 1;
         self.totals.before_bytes += self.totals.read_bytes - read_before;
         self.totals.after_bytes += bytes;
         Ok(())
+    }
+
+    /// Replaces the segments. Checks the settings under the writer's lock, under which they change.
+    fn exchange_if_permitted(
+        &self,
+        group: &[&Arc<Segment>],
+        chain: &FileChain<'_>,
+        output: Output,
+    ) -> Result<(), CompactionError> {
+        let refusal = Cell::new(None);
+        let with_checked_log = |replace: &mut dyn FnMut(&mut Log)| {
+            (self.with_log)(&mut |log| match self.check_settings(log) {
+                Ok(()) => replace(log),
+                Err(error) => refusal.set(Some(error)),
+            })
+        };
+        let keeps = |abort: &Abort| self.rewrite.transactions.has_batches(abort);
+        let exchanged = exchange(self.reader, &with_checked_log, group, chain, output, &[], keeps);
+        refusal.take().map_or(exchanged, Err)
+    }
+
+    fn check_settings(&self, log: &Log) -> Result<(), CompactionError> {
+        if !self.reader.shared.dir.has_current_settings() {
+            return Err(CompactionError::SettingsUnconfirmed);
+        }
+        if planted(Defect::FinishOutdatedCompaction) {
+            return Ok(());
+        }
+        let present = log.options().compaction;
+        let may_continue = self.options.compaction.is_some_and(|it| it.may_continue_under(present));
+        if may_continue { Ok(()) } else { Err(CompactionError::SettingsChanged) }
     }
 
     fn write_group(

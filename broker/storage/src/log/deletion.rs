@@ -31,6 +31,9 @@ use crate::state::EpochTable;
 /// segment is not worth the syncs of a roll each time.
 const ROLLED_BYTES_MIN: u64 = 16 * 1024 * 1024;
 
+/// The largest difference between the clocks of two replicas that [`Log::is_nearly_due`] allows for.
+const CLOCK_MARGIN_MS_MAX: i64 = 5 * 60 * 1_000;
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DeletedSegments {
     pub segments: usize,
@@ -284,6 +287,16 @@ impl Log {
         let by_size = self.options.retention_bytes.and_then(|bytes| self.start_by_size(bytes));
         let start = whole_segments.max(by_age).max(by_size).unwrap_or(Offset::ZERO);
         start.min(high_watermark).max(self.local_start())
+    }
+
+    /// Whether another replica may have deleted the records below `end` by this log's retention.
+    /// Its clock and its indexes differ a little, so a tenth of each limit is a margin. May block
+    /// on the disk.
+    pub fn is_nearly_due(&self, end: Offset, now: TimestampMs) -> bool {
+        let margin_ms = self.options.retention_ms.map_or(0, |ms| CLOCK_MARGIN_MS_MAX.min(ms / 10));
+        let by_size = |bytes: u64| self.start_by_size(bytes - bytes / 10);
+        self.retention_start(now.plus(margin_ms), end) >= end
+            || self.options.retention_bytes.and_then(by_size) >= Some(end)
     }
 
     /// The end of the oldest records whose timestamps and appends are both before `time`.

@@ -126,6 +126,15 @@ impl CompactionOptions {
         if self.lag_ms_max == i64::MAX { Self::DEFAULT_LAG_MS / 2 } else { self.lag_ms_max / 2 }
     }
 
+    /// Whether a run that began with these options may go on under the `present` options of its
+    /// log, because those keep no further record.
+    pub fn may_continue_under(&self, present: Option<Self>) -> bool {
+        present.is_some_and(|present| {
+            present.lag_ms_min <= self.lag_ms_min
+                && present.delete_retention_ms <= self.delete_retention_ms
+        })
+    }
+
     /// A closed segment makes a run due this long after its last append.
     pub(crate) const fn closed_ms_max(&self) -> i64 {
         let kept_ms = if self.lag_ms_max == i64::MAX { self.lag_ms_min } else { 0 };

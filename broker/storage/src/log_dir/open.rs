@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::{fmt, io};
 
 use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, DirectoryId, ProducerId, TopicPartition};
 
 use super::error::OpenDirError;
@@ -93,6 +94,8 @@ pub struct LogDir {
     pub(super) journal_report: Option<JournalReport>,
     /// See [`producer_next`](Self::producer_next).
     producer_next: AtomicI64,
+    /// See [`has_current_settings`](Self::has_current_settings).
+    settings_check: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
     /// Excludes other processes.
     _lock: Box<dyn Send + Sync>,
 }
@@ -175,6 +178,7 @@ impl LogDir {
             syncing_folder_names: Mutex::new(()),
             mark: Mutex::new(()),
             producer_next: AtomicI64::new(0),
+            settings_check: OnceLock::new(),
             options,
             _lock: guard,
             fs,
@@ -270,6 +274,25 @@ impl LogDir {
     /// Call this before logs are opened.
     pub fn set_producer_next(&self, to: ProducerId) {
         self.producer_next.store(to.get(), Ordering::Release);
+    }
+
+    /// Whether the options of the logs are known to follow from the settings in force. No record
+    /// may be removed by these options otherwise.
+    ///
+    /// The process may be paused at any time. So ask at the step itself, and after reading the time
+    /// against which the records expire.
+    pub fn has_current_settings(&self) -> bool {
+        if planted(Defect::RemoveByOldSettings) {
+            return true;
+        }
+        self.settings_check.get().is_none_or(|check| check())
+    }
+
+    /// Lets `check` decide [whether the settings are current](Self::has_current_settings). Without
+    /// a check they always are. The check runs under the lock of a log.
+    pub fn check_settings_by(&self, check: impl Fn() -> bool + Send + Sync + 'static) {
+        let is_first = self.settings_check.set(Box::new(check)).is_ok();
+        assert!(is_first, "a log directory has one check of its settings");
     }
 
     /// Stores broker and cluster durably if they were not known. Fails if the directory belongs to

@@ -513,6 +513,10 @@ pub fn offsets_expire_after_the_group_is_empty() {
         tester.state.clean(&GroupContext { doubt_ms: Some(6_000), ..*context })
     });
     assert_eq!(delayed.records, [], "the offsets are too old only by the later time");
+    let cut_off = with_context(&tester.world, tester.now, |context| {
+        tester.state.clean(&GroupContext { has_current_lease: false, ..*context })
+    });
+    assert_eq!(cut_off.records, [], "the topic may be in the trash by now");
     tester.clean();
     assert_eq!(tester.committed(at(t, 0)), CommittedOffset::NONE);
     assert_eq!(tester.state.groups().count(), 0, "nothing is left of the group");

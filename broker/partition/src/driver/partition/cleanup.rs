@@ -6,6 +6,8 @@
 //! deletes in hundreds of logs at the same time; these share one write of their directory's
 //! checkpoint.
 //!
+//! Retention and compaction need [current settings](thalweg_storage::LogDir::has_current_settings).
+//!
 //! In a tiered partition, the [head](thalweg_storage::Head) in the metadata has the log start for
 //! clients, and the disk begins at the local start. Without tiering the two starts are equal.
 
@@ -16,7 +18,7 @@ use std::sync::atomic::Ordering;
 
 use thalweg_base::Clock;
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use thalweg_storage::checkpoint::CheckpointError;
 use thalweg_storage::{
     CompactionError, CompactionOptions, CompactionPlan, CompactionRequest, CompactionStats,
@@ -191,6 +193,9 @@ impl Partition {
             self.head.confirm(Offset::ZERO);
             return Ok(0);
         }
+        if !self.dir().has_current_settings() {
+            return Ok(0);
+        }
         if self.check_state_is_whole().is_err() {
             // No replica repairs deleted batches, so their producers would stay unknown.
             return Ok(0);
@@ -204,11 +209,47 @@ impl Partition {
         let expired = log.apply_retention(now, retention_end).map_err(failed)?;
         removed.segments += expired.segments;
         removed.segments += log.delete_overdue(now, retention_end).map_err(failed)?.segments;
+        if let Some(start) = self.start_of_followers(log, now) {
+            removed.segments += log.delete_below(start).map_err(failed)?.segments;
+        }
         drop(guard);
         if removed.segments > 0 || self.reader.local_start() > local_start {
             self.count_removed(&removed);
         }
         Ok(removed.segments)
+    }
+
+    /// The end of the records that are due, and that a follower has deleted already. Otherwise a
+    /// longer retention would promise records that the next leader lacks.
+    fn start_of_followers(&self, log: &Log, now: Option<TimestampMs>) -> Option<Offset> {
+        let latest = self.replica.lock().ok()?.leader()?.latest_follower_start();
+        let is_later = latest > log.local_start() && !self.is_tiered();
+        is_later.then(|| log.retention_start(now, latest.min(self.high_watermark())))
+    }
+
+    /// Whether a follower that starts at `start`, and is not in sync, has deleted records that this
+    /// leader keeps. As the next leader it would make all replicas delete them. May block on the
+    /// disk.
+    pub(super) fn keeps_records_deleted_by(
+        &self,
+        follower: BrokerId,
+        start: Offset,
+    ) -> Result<bool, PartitionError> {
+        if planted(Defect::JoinWithLaterStart) {
+            return Ok(false);
+        }
+        // The store has what the disks of a tiered partition lack. A damaged leader may need the
+        // follower's other records.
+        if start <= self.reader.local_start() || self.is_tiered() || self.is_damaged() {
+            return Ok(false);
+        }
+        let replica = self.replica.lock().map_err(|_| self.poisoned())?;
+        if replica.leader().is_none_or(|leader| leader.is_in_sync(follower)) {
+            return Ok(false);
+        }
+        drop(replica);
+        let mut guard = self.lock_log()?;
+        Ok(!self.open(&mut guard)?.is_nearly_due(start, self.directory.flusher().stamp()))
     }
 
     /// Lowers `end` to the expired records whose objects were found in the store, and asks for a
@@ -236,16 +277,19 @@ impl Partition {
     }
 
     /// Applies retention without regard to segments, for a full disk. A follower does so itself:
-    /// its leader may have space, and then keeps whole segments. It needs current settings for
-    /// that, because once it is elected, all replicas delete up to its log start.
+    /// its leader may have space, and then keeps whole segments. It needs the leader's
+    /// defaults for that, because once it is elected, all replicas delete up to its log start.
     pub(crate) fn retain_exactly(
         self: &Arc<Self>,
         clock: &dyn Clock,
-        has_current_settings: bool,
+        has_shared_defaults: bool,
     ) -> Result<(), PartitionError> {
         let mut guard = self.lock_log()?;
         let log = self.open(&mut guard)?;
         let now = prepare_expiry(log, clock);
+        if !self.dir().has_current_settings() {
+            return Ok(());
+        }
         let bounds = self.deletion_bounds();
         let log_start = log.retention_start(now, bounds.retention_end).max(bounds.deleted_end);
         if log_start == log.local_start() {
@@ -257,7 +301,7 @@ impl Partition {
             self.count_removed(&removed);
             return Ok(());
         }
-        if !has_current_settings {
+        if !has_shared_defaults {
             return Ok(());
         }
         let replica = self.replica.lock().map_err(|_| self.poisoned())?;

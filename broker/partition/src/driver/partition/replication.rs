@@ -277,6 +277,7 @@ impl Partition {
                 check = HistoryCheck::StartOver { at: log_start };
             } else if needs_copy
                 || self.copied_another_log(position)
+                || self.keeps_records_deleted_by(follower.broker, position.log_start)?
                 || self.record_progress(follower, position, now)?
             {
                 check = HistoryCheck::StartOver { at: log_start };

@@ -3,6 +3,7 @@
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
 use crate::api::audit::{AuditedChanges, Effect, Intent};
+use crate::api::current::check_settings_are_current;
 use crate::api::in_pool::answer_all;
 use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::partition::Standing;
@@ -50,6 +51,9 @@ impl Call for Request {
                         format!("{partition} is not compacted: its cleanup.policy is delete");
                     return Err(Failure::new(ErrorCode::InvalidConfig, message));
                 };
+                if self.run || services.compactor.standing(at).is_asked {
+                    check_settings_are_current(services)?;
+                }
                 if self.run {
                     services.compactor.ask(at);
                     let name = partition.topic();

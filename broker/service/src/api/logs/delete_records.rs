@@ -1,8 +1,8 @@
 //! Raises the log start. Readers lose access to the records below it at once; their disk space is
 //! freed soon after.
 //!
-//! A tiered partition first commits its new log start to the metadata, so it needs the controller,
-//! but not the store.
+//! It needs the controller, because the topic may have been protected meanwhile. A tiered partition
+//! first commits its new log start to the metadata, and does not need the store.
 
 mod audit;
 
@@ -13,6 +13,7 @@ use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 use tokio::time::Instant;
 
 use self::audit::AuditedDeletions;
+use crate::api::current::{check_settings_are_current, wait_for_current_settings};
 use crate::api::in_pool::answer_in_turns;
 use crate::api::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict};
 use crate::cluster::request::RaiseStarts;
@@ -61,6 +62,8 @@ impl Call for Request {
     /// in-sync replica has it, too: none may bring the records back when it is elected.
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         Started::pending(async move {
+            // Leave time for the response, which names the cause.
+            wait_for_current_settings(&services, context.timeout / 2).await;
             let audited = AuditedDeletions::begin(&services, &context, &self.items);
             let mut items = delete_all(&services, self.items, context.timeout).await;
             audited.conclude(&items);
@@ -168,6 +171,7 @@ fn delete(services: &Services, items: &[Item]) -> Vec<Attempt> {
 fn check(services: &Services, item: &Item) -> Result<Arc<Partition>, Failure> {
     let partition = services.table.get(item.partition)?;
     crate::api::refuse_internal(services, &partition, "deleted from")?;
+    check_settings_are_current(services)?;
     if let Some(topic) = services.metadata.image().topic(item.partition.topic) {
         check_unprotected(topic, "deleting its records")?;
     }

@@ -49,8 +49,9 @@ pub(super) async fn retain(options: TieringOptions, mut surveys: watch::Receiver
         };
         starts.observe(&led);
         show_sizes(&options, &starts, &led);
-        let limits: BTreeMap<_, _> =
-            led.iter().map(|led| (led.partition.at(), led.settings.retention)).collect();
+        if !options.table.has_current_settings() {
+            continue;
+        }
         let now = options.clock.now();
         if now < next_round {
             led.retain(|led| starts.is_urgent(led));
@@ -59,9 +60,10 @@ pub(super) async fn retain(options: TieringOptions, mut surveys: watch::Receiver
         }
         let led = led.into_iter().map(|led| (led.directory(), led)).collect();
         let mut facts = logs.read(led, RetentionFacts::of).await;
+        let expiry_time = options.clock.expiry_time();
         // The facts of a slow directory may be older than a change of the retention.
-        facts.retain(|facts| limits.get(&facts.partition) == Some(&facts.limits));
-        let round = starts.round(&facts, options.clock.expiry_time(), options.clock.trusted_time());
+        facts.retain(|facts| facts.is_current(&options.table));
+        let round = starts.round(&facts, expiry_time, options.clock.trusted_time());
         unread.extend(round.reads.into_iter().map(|chain| (chain.partition, chain)));
         for raise in round.raises.iter().filter(|raise| raise.log_start > Offset::ZERO) {
             tracing::info!(partition = %raise.partition, log_start = %raise.log_start, "raising the log start of a tiered partition");
