@@ -171,7 +171,7 @@ impl World {
         is_altered
     }
 
-    fn alter_topic(
+    pub fn alter_topic(
         &mut self,
         name: &str,
         replication_factor: Option<i16>,

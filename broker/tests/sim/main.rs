@@ -11,7 +11,8 @@
 //! run coordinators (`transactions`), run a queue (`queues`), have tiered topics (`tiering`), copy
 //! another cluster (`mirrors`), or combine some of these. `mixed` histories have all of them, and a
 //! schema registry (`schemas`). In any history, an operator may delete and restore topics
-//! (`trash`). Other histories have a topic that demands registered schemas (`validation`).
+//! (`trash`), and correct settings that remove records (`corrections`). Other histories have a
+//! topic that demands registered schemas (`validation`).
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -27,6 +28,7 @@ mod broker;
 mod client;
 mod clocks;
 mod consumer;
+mod corrections;
 mod crashes;
 mod defects;
 mod disks;

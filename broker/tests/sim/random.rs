@@ -129,6 +129,7 @@ fn assert_not_vacuous(totals: &Totals, setup: Setup) {
     }
     if setup.has_trash {
         totals.assert_trash(count >= ALL_PURGES);
+        totals.assert_occurred(&[Occurrence::PermittedRemoval, Occurrence::CorrectionDuringFault]);
     }
     if setup.has_validation {
         use Occurrence::{KnownSchemaInOutage, UncheckedBatch, UnknownSchema, ValidBatch};

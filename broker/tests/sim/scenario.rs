@@ -87,6 +87,7 @@ impl World {
         }
         if setup.has_trash {
             roles.push(self.begin_trash()?);
+            roles.push(self.begin_corrections()?);
         }
         self.start_clients(roles);
         let begin = later + Duration::from_millis(500);
@@ -192,6 +193,7 @@ impl World {
         }
         self.end_operations();
         self.end_deletions();
+        self.end_corrections();
         self.end_tier_operations();
         self.end_migration_faults();
         self.align_clocks();

@@ -23,7 +23,7 @@ pub struct Setup {
     pub has_mirror: bool,
     /// Whether all these features and a schema registry run together, on the topics of `mixed`.
     pub is_mixed: bool,
-    /// Whether an operator deletes, restores and purges topics.
+    /// Whether an operator deletes, restores and purges topics, and corrects settings.
     pub has_trash: bool,
     /// Whether a further topic demands the schemas of a registry. Combines with no other feature.
     pub has_validation: bool,

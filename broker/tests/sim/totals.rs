@@ -40,6 +40,10 @@ pub enum Occurrence {
     AppendedRun,
     PacedRound,
     Compaction,
+    /// Retention or compaction has removed records of the partition of the corrections.
+    PermittedRemoval,
+    /// An operator has switched these removals off while a broker was paused or cut off.
+    CorrectionDuringFault,
     RepairInPlace,
     /// The records of another replica did not fit into a damaged log.
     RepairByNewCopy,

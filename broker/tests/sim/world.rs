@@ -14,6 +14,7 @@ use thalweg_storage::fs::sim::Crash;
 
 use crate::broker::{Process, ProcessContext, Replicas};
 use crate::client::{Client, Role};
+use crate::corrections::Corrections;
 use crate::crashes::RetentionStep;
 use crate::faults::{Fault, Plan};
 use crate::history::History;
@@ -47,7 +48,7 @@ pub enum Event {
     Poll(Address),
     /// A sync has completed, or its completion is published.
     SyncDue(Address),
-    /// Run the compactor of a broker.
+    /// Run the compactor of a broker, and retention in the partition of the corrections.
     Compact(Address),
     /// Repair the damaged logs of a broker.
     Heal(Address),
@@ -69,6 +70,8 @@ pub enum Event {
     Migrate,
     /// A turn of the operator who deletes and restores topics.
     UseTrash,
+    /// A turn of the operator who corrects settings that remove records.
+    Correct,
 }
 
 impl Event {
@@ -126,6 +129,8 @@ pub struct World {
     pub migration: Option<Migration>,
     /// `None` in a history without the trash, and until its topics exist.
     pub trash: Option<TrashCourse>,
+    /// `None` unless the removals in a partition are checked against its settings.
+    pub corrections: Option<Corrections>,
     pub clients: Vec<Client>,
     pub invariants: Invariants,
     lag_removals: LagRemovals,
@@ -212,6 +217,7 @@ impl World {
             tiering: None,
             migration: None,
             trash: None,
+            corrections: None,
             clients: Vec::new(),
             invariants: Invariants::default(),
             lag_removals: LagRemovals::default(),
@@ -257,6 +263,7 @@ impl World {
             Event::EndTier(operation, index) => self.end_tier_operation(operation, index),
             Event::Migrate => self.migrate(),
             Event::UseTrash => self.use_trash(),
+            Event::Correct => self.correct_settings(),
             Event::Vote => {
                 self.vote();
                 Ok(())
@@ -348,15 +355,22 @@ impl World {
                 self.kill(index, downtime);
                 Ok(())
             }
-            Event::Compact(_) => self.compact(to),
+            Event::Compact(_) => self.clean_logs(to),
             Event::Heal(_) => self.heal(to),
             Event::Poll(_) => self.poll(to),
             _ => self.run_process(to.node, None),
         }
     }
 
-    fn compact(&mut self, to: Address) -> CheckResult {
+    fn clean_logs(&mut self, to: Address) -> CheckResult {
         let Node::Broker(index) = to.node else { return Ok(()) };
+        let before = self.count_corrected_records(index);
+        self.compact(to, index)?;
+        self.apply_corrected_retention(index)?;
+        self.check_removal(index, before)
+    }
+
+    fn compact(&mut self, to: Address, index: usize) -> CheckResult {
         let machine = &self.machines[index];
         machine.set_now(self.now);
         let replicas = machine.process.as_ref().and_then(|process| process.replicas.as_ref());

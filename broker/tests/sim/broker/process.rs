@@ -567,6 +567,7 @@ impl Process {
         replicas.sync(now, context.speed, context.rng);
         let is_assigning = self.submissions.is_under_way(|it| *it == Purpose::AssignDirectories);
         let requests = replicas.apply(image, is_assigning, now);
+        replicas.confirm_settings(&self.membership.lease, image);
         if !is_assigning {
             match requests.first() {
                 Some(request) => {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_broker::base::{Clock, GuardedClock, Monotonic};
-use thalweg_broker::cluster::{ControllerRequest, Image, MetadataIndex, OFFSETS_TOPIC};
+use thalweg_broker::cluster::{ControllerRequest, Image, Lease, MetadataIndex, OFFSETS_TOPIC};
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::{
@@ -85,6 +85,8 @@ impl SyncedEnds {
 pub struct Replicas {
     pub me: Follower,
     pub table: Arc<Table>,
+    /// The time until which the settings may remove records.
+    settings_current_until: Arc<Mutex<Option<Monotonic>>>,
     pub proposals: Arc<Proposals>,
     pub fetchers: Fetchers,
     pub serving: Serving,
@@ -130,6 +132,12 @@ impl Replicas {
         let (directory, background) =
             Directory::stepped(Arc::clone(dir), Arc::clone(&clock), figures);
         let table = Arc::new(Table::new(me.broker, vec![Arc::new(directory)]));
+        let settings_current_until = Arc::<Mutex<Option<Monotonic>>>::default();
+        table.check_settings_by({
+            let until = Arc::clone(&settings_current_until);
+            let clock = Arc::clone(&clock);
+            move || Some(clock.now()) < *until.lock().unwrap()
+        });
         let proposals = Arc::<Proposals>::default();
         let ends = Arc::<SyncedEnds>::default();
         let compacted = Arc::clone(&table);
@@ -157,6 +165,7 @@ impl Replicas {
             registry: RegistryDriver::default(),
             validation: ValidationDriver::default(),
             table,
+            settings_current_until,
             proposals,
             repair_attempts: BTreeMap::new(),
             led_shards: Vec::new(),
@@ -202,6 +211,12 @@ impl Replicas {
         self.fetchers.follow(self.assignment.take_followed());
         while self.assignment.remove_deleted() {}
         requests
+    }
+
+    pub fn confirm_settings(&self, lease: &Lease, image: &Image) {
+        let applied = MetadataIndex::new(*self.table.watch_image_applied().borrow());
+        *self.settings_current_until.lock().unwrap() =
+            lease.settings_current_until(image.index(), applied);
     }
 
     pub fn has_applied(&self, image: &Image) -> bool {

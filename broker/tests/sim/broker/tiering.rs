@@ -138,7 +138,8 @@ impl TieringDriver {
         }
         led.retain(|led| is_round || self.starts.is_urgent(led));
         if !host.awaits(&Purpose::Retention) {
-            let facts: Vec<_> = led.iter().map(RetentionFacts::of).collect();
+            let mut facts: Vec<_> = led.iter().map(RetentionFacts::of).collect();
+            facts.retain(|facts| facts.is_current(host.table));
             let round =
                 self.starts.round(&facts, host.clock.expiry_time(), host.clock.trusted_time());
             for chain in round.reads {
