@@ -13,6 +13,7 @@ use url::Url;
 
 use super::connector::{Connector, Guard};
 use super::credentials::{Credentials, SERVICE_ACCOUNT_KEY};
+use super::identity::IdentityService;
 use super::options::{Cloud, OpenError, StoreOptions, is_name};
 use super::origin::Origin;
 use super::proxy::Proxy;
@@ -104,7 +105,8 @@ impl Setup<'_> {
             .with_bucket_name(self.name)
             .with_disable_bulk_delete(true)
             .with_retry(no_retries());
-        built(builder.build())
+        let identity = IdentityService::behind(built(builder.clone().build())?.credentials());
+        Ok(Arc::new(built(builder.with_credentials(identity).build())?))
     }
 
     fn google(&self) -> Result<Arc<dyn ObjectStore>, OpenError> {
@@ -128,7 +130,8 @@ impl Setup<'_> {
             .with_bucket_name(self.name)
             .with_disable_bulk_delete(true)
             .with_retry(no_retries());
-        built(builder.build())
+        let identity = IdentityService::behind(built(builder.clone().build())?.credentials());
+        Ok(Arc::new(built(builder.with_credentials(identity).build())?))
     }
 
     fn azure(&self) -> Result<Arc<dyn ObjectStore>, OpenError> {
@@ -163,7 +166,8 @@ impl Setup<'_> {
             .with_account(account)
             .with_container_name(self.name)
             .with_retry(no_retries());
-        built(builder.build())
+        let identity = IdentityService::behind(built(builder.clone().build())?.credentials());
+        Ok(Arc::new(built(builder.with_credentials(identity).build())?))
     }
 
     fn endpoint_or(&self, of_cloud: &str) -> String {
@@ -213,7 +217,7 @@ fn lacks(expected: &str) -> OpenError {
 }
 
 /// Leaves out the library's message, which may quote a key.
-fn built(store: object_store::Result<impl ObjectStore>) -> Result<Arc<dyn ObjectStore>, OpenError> {
+fn built<S>(store: object_store::Result<S>) -> Result<S, OpenError> {
     let problem = "a key is malformed, or its file cannot be read; copy the key again";
-    Ok(Arc::new(store.map_err(|_| OpenError::new("credentials_file", problem))?))
+    store.map_err(|_| OpenError::new("credentials_file", problem))
 }

@@ -111,10 +111,18 @@ impl Connector {
             self.keep(connection);
         }
         if !head.status.is_success() {
-            return Err(Failure::of_response(head.status, &body.unwrap_or_default()));
+            let failure = Failure::of_response(head.status, &body.unwrap_or_default());
+            return Err(Failure { responder: Some(origin.to_string()), ..failure });
         }
-        let body = Full::new(body.map_err(|error| origin.failure(Cause::Unreachable, error))?);
-        Ok(Response::from_parts(head, HttpResponseBody::new(body.map_err(|never| match never {}))))
+        let body = body.map_err(|error| origin.failure(Cause::Unreachable, error))?;
+        let mut parameters = uri.query().unwrap_or_default().split('&');
+        if parameters.any(|parameter| parameter == "comp=batch")
+            && let Some(failure) = Failure::in_batch(&body)
+        {
+            return Err(failure);
+        }
+        let body = Full::new(body).map_err(|never| match never {});
+        Ok(Response::from_parts(head, HttpResponseBody::new(body)))
     }
 
     async fn connection_to(&self, origin: &Origin) -> Result<Connection, Failure> {

@@ -14,11 +14,26 @@ use crate::store::Cause;
 pub(super) struct Failure {
     pub(super) cause: Cause,
     pub(super) detail: String,
+    /// The host and port whose response was a refusal.
+    pub(super) responder: Option<String>,
 }
 
 impl Failure {
     pub(super) fn new(cause: Cause, detail: impl Into<String>) -> Self {
-        Self { cause, detail: detail.into() }
+        Self { cause, detail: detail.into(), responder: None }
+    }
+
+    /// The failure that our own code has passed through `object_store`, if there is one.
+    pub(super) fn within(error: &object_store::Error) -> Option<&Self> {
+        causes(error).find_map(|cause| cause.downcast_ref())
+    }
+
+    /// The failure of the only request in a batch of Azure, whose own status is always a success.
+    pub(super) fn in_batch(body: &[u8]) -> Option<Self> {
+        let text = String::from_utf8_lossy(body);
+        let status_line = text.lines().find_map(|line| line.strip_prefix("HTTP/1.1 "))?;
+        let status: StatusCode = status_line.split(' ').next()?.parse().ok()?;
+        (!status.is_success()).then(|| Self::of_response(status, body))
     }
 
     pub(super) fn of_response(status: StatusCode, body: &[u8]) -> Self {
@@ -38,8 +53,10 @@ impl Failure {
             (400..500, _) if code.starts_with("KMS.") => Cause::KeyUnusable,
             (507, _) | (_, "QuotaExceeded" | "XMinioAdminBucketQuotaExceeded") => Cause::Full,
             (_, "InvalidObjectState" | "BlobArchived" | "BlobBeingRehydrated") => Cause::Archived,
-            (401 | 403 | 407, _)
-            | (_, "ExpiredToken" | "InvalidToken" | "BlobImmutableDueToPolicy") => Cause::Denied,
+            (_, "ExpiredToken" | "TokenRefreshRequired") => Cause::Expired,
+            (401 | 403 | 407, _) | (_, "InvalidToken" | "BlobImmutableDueToPolicy") => {
+                Cause::Denied
+            }
             (404, _) => Cause::Missing,
             (409 | 412, _) => Cause::Conflict,
             (416, _) => Cause::Short,
@@ -65,19 +82,22 @@ impl From<&io::Error> for Failure {
 impl From<object_store::Error> for Failure {
     fn from(error: object_store::Error) -> Self {
         use object_store::Error::{AlreadyExists, InvalidPath, NotFound, Precondition};
-        let outermost: &(dyn Error + 'static) = &error;
-        let chain = || std::iter::successors(Some(outermost), |&error| error.source());
-        if let Some(failure) = chain().find_map(|it| it.downcast_ref::<Self>()) {
+        if let Some(failure) = Self::within(&error) {
             return failure.clone();
         }
         match &error {
             NotFound { .. } => Self::new(Cause::Missing, ""),
             AlreadyExists { .. } | Precondition { .. } => Self::new(Cause::Conflict, ""),
             InvalidPath { .. } => Self::new(Cause::Rejected, "a name is not valid"),
-            _ => match chain().find_map(|it| it.downcast_ref::<io::Error>()) {
+            _ => match causes(&error).find_map(|it| it.downcast_ref::<io::Error>()) {
                 Some(error) => error.into(),
                 None => Self::new(Cause::Failed, "the response is not valid"),
             },
         }
     }
+}
+
+/// An error, its source, the source of that error, and so on.
+fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
+    std::iter::successors(Some(error), |&error| error.source())
 }

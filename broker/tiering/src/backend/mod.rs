@@ -9,6 +9,7 @@ mod connector;
 mod credentials;
 mod failure;
 mod folder;
+mod identity;
 mod options;
 mod origin;
 mod proxy;

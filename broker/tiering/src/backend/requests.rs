@@ -190,7 +190,7 @@ impl Address {
             Part::Range(range) if !range.is_empty() => Some(range.clone()),
             // No store accepts an empty range, and Azure accepts no suffix.
             Part::Range(_) | Part::Suffix(_) => {
-                let meta = self.store.head(&self.path).await?;
+                let meta = self.head().await?;
                 let range = part.within(meta.size).ok_or_else(|| short(&meta))?;
                 if range.is_empty() {
                     return Ok(Content {
@@ -219,6 +219,21 @@ impl Address {
             return Err(Failure::new(Cause::Failed, "the response has the wrong length"));
         }
         Ok(Content { bytes, object_bytes: meta.size, version: version_of(&meta) })
+    }
+
+    /// The response to HEAD has no body, and so no error code. If its status is ambiguous, a GET of
+    /// one byte finds the cause.
+    async fn head(&self) -> Result<ObjectMeta, Failure> {
+        let failure = match self.store.head(&self.path).await {
+            Ok(meta) => return Ok(meta),
+            Err(error) => Failure::from(error),
+        };
+        if !matches!(failure.cause, Cause::Rejected | Cause::Denied | Cause::Conflict) {
+            return Err(failure);
+        }
+        let repeated = self.store.get_range(&self.path, 0..1).await.err().map(Failure::from);
+        // An empty object has no first byte.
+        Err(repeated.filter(|repeated| repeated.cause != Cause::Short).unwrap_or(failure))
     }
 
     async fn list(self) -> Result<Listing, Failure> {

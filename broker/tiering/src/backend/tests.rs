@@ -1,9 +1,13 @@
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::StatusCode;
+use object_store::aws::AmazonS3Builder;
 use object_store::client::HttpRequestBody;
+use object_store::{CredentialProvider, RetryConfig};
+use thalweg_harness::http::{Listener, Response};
 use thalweg_harness::s3::S3Mock;
 use thalweg_tls::connect_first;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -12,6 +16,7 @@ use tokio::net::{TcpListener, TcpStream};
 use super::connector::{Connector, Guard};
 use super::credentials::Credentials;
 use super::failure::Failure;
+use super::identity::IdentityService;
 use super::options::StoreOptions;
 use super::origin::Origin;
 use super::proxy::Proxy;
@@ -145,4 +150,46 @@ async fn tunnel_begins_right_after_the_answer_of_the_proxy() {
                 && request.contains(": Basic abc\r\n")
         );
     }
+}
+
+#[tokio::test]
+async fn failures_of_the_metadata_service_name_it() {
+    for (status, cause) in
+        [(404, Cause::NoIdentity), (400, Cause::NoIdentity), (503, Cause::IdentityDown)]
+    {
+        let refuse = move |_: &_| Response::text(status, String::new());
+        let service = Listener::bind().unwrap().serve(None, refuse);
+        let url = format!("http://{}", service.address);
+        let guard = Guard::Only(vec![Origin::parse(&url).unwrap()]);
+        let store = AmazonS3Builder::new()
+            .with_bucket_name("bucket")
+            .with_metadata_endpoint(url)
+            .with_http_connector(Connector::new(guard, None, None))
+            .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() });
+        let identity = IdentityService::behind(store.build().unwrap().credentials());
+        let failure = Failure::from(identity.get_credential().await.unwrap_err());
+        assert_eq!(failure.cause, cause);
+        assert_eq!(failure.detail, format!("{}: status {status}", service.address));
+    }
+}
+
+#[derive(Debug)]
+struct SilentProvider;
+
+#[async_trait::async_trait]
+impl CredentialProvider for SilentProvider {
+    type Credential = ();
+
+    async fn get_credential(&self) -> object_store::Result<Arc<()>> {
+        std::future::pending().await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_identity_service_fails_before_the_request() {
+    let provider: Arc<dyn CredentialProvider<Credential = ()>> = Arc::new(SilentProvider);
+    let identity = IdentityService::behind(&provider);
+    let attempt = crate::Patience::default().attempt;
+    let result = tokio::time::timeout(attempt, identity.get_credential()).await.unwrap();
+    assert_eq!(Failure::from(result.unwrap_err()).cause, Cause::IdentityDown);
 }

@@ -34,6 +34,18 @@ pub enum Cause {
         "access is denied; check the credentials, their right to read, write, list and delete, and this machine's clock"
     )]
     Denied,
+    #[error("the credentials have expired; renew them, or use the cloud identity")]
+    Expired,
+    #[error(
+        "the cloud's service for identities gives no credentials, so the store was not asked; give this machine or pod a \
+         role or service account that the cloud trusts, or name a credentials file"
+    )]
+    NoIdentity,
+    #[error(
+        "the cloud's service for identities is not available, so the store was not asked; check that this machine or \
+         container reaches that service, or name a credentials file with keys"
+    )]
+    IdentityDown,
     #[error("the bucket does not exist; create it, or correct the URL and the endpoint")]
     NoBucket,
     #[error("the bucket is in another region; set its region")]
@@ -68,6 +80,19 @@ pub enum Cause {
     Rejected,
 }
 
+impl Cause {
+    pub(crate) const fn is_transient(self) -> bool {
+        matches!(
+            self,
+            Self::Unreachable
+                | Self::TimedOut
+                | Self::Throttled
+                | Self::Failed
+                | Self::IdentityDown
+        )
+    }
+}
+
 /// Never contains a secret: of a server's response, only status and error code are kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreError {
@@ -85,10 +110,7 @@ impl StoreError {
 
     /// Whether the same request may succeed soon, without the help of an administrator.
     pub const fn is_transient(&self) -> bool {
-        matches!(
-            self.cause,
-            Cause::Unreachable | Cause::TimedOut | Cause::Throttled | Cause::Failed
-        )
+        self.cause.is_transient()
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tempfile::TempDir;
+use thalweg_harness::http::{Listener, Request, Response, Server};
 use thalweg_harness::s3::{BUCKET, CREDENTIALS, Fault, S3Mock};
 use tokio::runtime::Handle;
 
@@ -196,6 +197,79 @@ async fn failures_of_s3_name_their_cause() {
     mock.set_fault(Fault::None);
     let other = Backend::open(&StoreOptions { url: "s3://other".to_owned(), ..options }).unwrap();
     assert_eq!(other.get("x", Part::All).await.unwrap_err().cause, Cause::NoBucket);
+}
+
+/// A store at `url` with this credentials file, whose server answers with `respond`.
+fn scripted(url: &str, credentials: &str, respond: fn(&Request) -> Response) -> (Server, Backend) {
+    let server = Listener::bind().unwrap().serve(None, move |request| {
+        let mut response = respond(request);
+        response.headers.push(("Connection", "close".to_owned()));
+        response
+    });
+    let folder = TempDir::new().unwrap();
+    let path = folder.path().join("credentials");
+    std::fs::write(&path, credentials).unwrap();
+    let options = StoreOptions {
+        url: url.to_owned(),
+        endpoint: Some(format!("http://{}", server.address)),
+        credentials_file: Some(path),
+        ..StoreOptions::default()
+    };
+    (server, Backend::open(&options).unwrap())
+}
+
+#[tokio::test]
+async fn refused_head_request_names_its_cause() {
+    let (_server, store) = scripted("s3://bucket", CREDENTIALS, |request| {
+        let has_body = request.method != "HEAD";
+        let body = if has_body { "<Error><Code>ExpiredToken</Code></Error>" } else { "" };
+        Response::text(400, body.to_owned())
+    });
+    for part in [Part::Range(0..0), Part::Suffix(1), Part::All] {
+        assert_eq!(store.get("x", part).await.unwrap_err().cause, Cause::Expired);
+    }
+}
+
+#[tokio::test]
+async fn refused_deletion_within_a_batch_names_its_cause() {
+    let credentials = "AZURE_STORAGE_ACCOUNT_NAME=account\nAZURE_STORAGE_ACCOUNT_KEY=a2V5\n";
+    let (_server, store) = scripted("az://container", credentials, |request| {
+        let exists = String::from_utf8_lossy(&request.body).contains("/kept");
+        let (status, code) =
+            if exists { (403, "AuthorizationFailure") } else { (404, "BlobNotFound") };
+        let part = format!(
+            "--b\r\nContent-Type: application/http\r\nContent-ID: 0\r\n\r\nHTTP/1.1 {status} X\r\n\r\n\
+             <Error><Code>{code}</Code></Error>\r\n--b--\r\n"
+        );
+        let mut response = Response::text(202, part);
+        response.headers.push(("Content-Type", "multipart/mixed; boundary=b".to_owned()));
+        response
+    });
+    let error = store.delete("kept").await.unwrap_err();
+    assert_eq!(error.cause, Cause::Denied);
+    assert_eq!(error.detail, "status 403 AuthorizationFailure");
+    store.delete("missing").await.unwrap();
+}
+
+#[tokio::test]
+async fn google_compares_generations() {
+    let key = r#"{"private_key":"","private_key_id":"","client_email":"","disable_oauth":true}"#;
+    let (_server, store) = scripted("gs://bucket/prefix", key, |request| {
+        let generation = match request.header("x-goog-if-generation-match") {
+            _ if request.path != "/bucket/prefix/x" => return Response::text(400, String::new()),
+            Some("0") => "7",
+            Some("7") => "8",
+            _ => return Response::text(412, String::new()),
+        };
+        let mut response = Response::text(200, String::new());
+        response.headers.push(("ETag", "tag".to_owned()));
+        response.headers.push(("x-goog-generation", generation.to_owned()));
+        response
+    });
+    let put = |condition| store.put("x", Bytes::new(), condition);
+    let first = put(Condition::Absent).await.unwrap();
+    let second = put(Condition::Unchanged(first)).await.unwrap();
+    assert_eq!(put(Condition::Unchanged(second)).await.unwrap_err().cause, Cause::Conflict);
 }
 
 #[tokio::test]

@@ -5,8 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::{Child, Stdio};
 
 use serde_json::Value;
+use thalweg_harness::http::{Listener, Response};
 use thalweg_harness::s3::Fault;
-use thalweg_harness::{Broker, Ran, until_blocking, wait};
+use thalweg_harness::{Broker, Ran, run, thalweg, until_blocking, wait};
 use thalweg_operations::clock::Started;
 
 use super::store::{Bucket, Gate};
@@ -274,6 +275,21 @@ fn run_without_a_timeout_has_the_patience_of_its_store() {
     site.run(&format!("backup create {}", bucket.at("backup")))
         .failed(1, &["the store did not respond in time"]);
     assert!(start.elapsed().as_secs() >= 25, "{:?}", start.elapsed());
+}
+
+/// The metadata service of a machine without a role answers 404, like a store without the object.
+#[test]
+fn missing_role_is_no_missing_backup() {
+    let cloud = Listener::bind().unwrap().serve(None, |_| Response::text(404, String::new()));
+    let url = format!("http://{}", cloud.address);
+    let folder = tempfile::tempdir().unwrap();
+    let mut restore = thalweg();
+    // No variable of the user may name another service.
+    restore.env_clear().env("AWS_METADATA_ENDPOINT", &url).env("HOME", folder.path());
+    restore.args(["backup", "restore", "s3://bucket/backup", "--store-cloud-identity"]);
+    restore.args(["--store-endpoint", &url, "--data-dir"]).arg(folder.path().join("data"));
+    let responder = format!("{}: status 404", cloud.address);
+    run(&mut restore, b"").failed(1, &[&responder, "service for identities gives no credentials"]);
 }
 
 #[test]
