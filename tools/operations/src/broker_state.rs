@@ -65,9 +65,17 @@ impl BrokerState {
         let problem = match self {
             Self::Online => return None,
             Self::Down(_) => new(ProblemKind::BrokerDown, &format!("is {self}")),
-            Self::Fenced => new(ProblemKind::BrokerDown, "is fenced, and leads no partition").with_remedy(
-                "it may still be opening its logs; if this lasts, check its log and its network to the controller",
-            ),
+            // The first directory has the metadata, so its failure fences the whole broker.
+            Self::Fenced => match offline_directories(broker) {
+                Some(offline) => new(
+                    ProblemKind::BrokerDown,
+                    &format!("is fenced, and has a log directory that is unusable: {offline}"),
+                )
+                .with_remedy("repair or replace the disk, and restart the broker"),
+                None => new(ProblemKind::BrokerDown, "is fenced, and leads no partition").with_remedy(
+                    "it may still be opening its logs; if this lasts, check its log and its network to the controller",
+                ),
+            },
             Self::Stopping => new(ProblemKind::BrokerStopping, "is stopping"),
             Self::Silent => {
                 new(ProblemKind::BrokerSilent, &format!("does not answer at {host}:{port}"))
@@ -140,6 +148,13 @@ pub(crate) fn full_directories(
     broker.directories.iter().filter(|it| it.state == "read-only")
 }
 
+/// The paths and errors of the log directories that the broker itself reports as offline.
+pub(crate) fn offline_directories(broker: &DescribedBroker) -> Option<String> {
+    let offline = broker.directories.iter().filter(|it| it.state == "offline");
+    let troubles: Vec<_> = offline.map(directory_trouble).collect();
+    (!troubles.is_empty()).then(|| troubles.join("; "))
+}
+
 /// The path, the state and the reason of a directory that is not online.
 pub(crate) fn directory_trouble(directory: &DescribedDirectory) -> String {
     format!("{} is {}: {}", directory.path, directory.state, directory.reason)
@@ -160,6 +175,28 @@ mod tests {
     use thalweg_harness::samples::broker;
 
     use super::*;
+
+    fn directory(state: &str, reason: &str) -> DescribedDirectory {
+        DescribedDirectory {
+            id: DirectoryId::NONE,
+            path: "/data".to_owned(),
+            state: state.to_owned(),
+            reason: reason.to_owned(),
+            total_bytes: 0,
+            free_bytes: 0,
+            replicas: 0,
+            hangs: false,
+        }
+    }
+
+    #[test]
+    fn failed_disk_of_a_fenced_broker_is_named() {
+        let directories = vec![directory("offline", "I/O error"), directory("online", "")];
+        let fenced = DescribedBroker { directories, ..broker(3, "fenced") };
+        let problem = BrokerState::of(&fenced, true).problem(&fenced).unwrap();
+        assert!(problem.message.ends_with("unusable: /data is offline: I/O error"), "{problem:?}");
+        assert!(problem.remedy.starts_with("repair or replace the disk"), "{problem:?}");
+    }
 
     #[test]
     fn dead_broker_is_never_stopping_or_online() {
@@ -188,16 +225,7 @@ mod tests {
             Finding { code: "unreachable".into(), message: "its port is blocked".into() };
         let mut sick = DescribedBroker { sickness: Some(sickness), ..broker(1, "online") };
         assert_eq!(BrokerState::of(&sick, false).cause(), Some("its port is blocked"));
-        sick.directories.push(DescribedDirectory {
-            id: DirectoryId::NONE,
-            path: "/data".to_owned(),
-            state: "online".to_owned(),
-            reason: String::new(),
-            total_bytes: 0,
-            free_bytes: 0,
-            replicas: 0,
-            hangs: true,
-        });
+        sick.directories.push(DescribedDirectory { hangs: true, ..directory("online", "") });
         assert_eq!(BrokerState::of(&sick, true).cause(), Some("the disk of /data hangs"));
     }
 }

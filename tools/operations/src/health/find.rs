@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use super::list::Health;
 use super::{clocks, defaults, headline, mirrors, voters};
-use crate::broker_state::BrokerState;
+use crate::broker_state::{BrokerState, offline_directories};
 
 /// The brokers' check takes up to 4 s, and may first wait for other checks.
 const CHECK_MAX: Duration = Duration::from_secs(10);
@@ -68,6 +68,7 @@ pub fn find(survey: &ClusterSurvey) -> BoxFuture<'_, Health> {
                 problems.push(new);
             }
         }
+        name_offline_directories(&mut problems, survey);
         problems.extend(entries(differences));
         problems.extend(clocks::problems(&survey.clocks, survey.cluster.controller));
         problems.extend(entries(obstacles));
@@ -133,6 +134,21 @@ fn broker_states(survey: &ClusterSurvey) -> Vec<Problem> {
             BrokerState::of(broker, !survey.silent.contains(&broker.id)).problem(broker)
         })
         .collect()
+}
+
+/// Adds the path and the error to each entry about an offline directory, because the metadata has
+/// neither. The entry of a single broker has both already.
+fn name_offline_directories(problems: &mut [Problem], survey: &ClusterSurvey) {
+    let brokers = &survey.cluster.brokers;
+    if brokers.len() == 1 {
+        return;
+    }
+    for problem in problems.iter_mut().filter(|it| it.is(ProblemKind::DirectoryOffline)) {
+        let broker = brokers.iter().find(|broker| Some(broker.id) == problem.broker);
+        if let Some(offline) = broker.and_then(offline_directories) {
+            problem.message = format!("{}: {offline}", problem.message);
+        }
+    }
 }
 
 /// Replaces the entry of the same kind and broker. Returns `better` if there is none.
