@@ -13,11 +13,14 @@ const ADDED: [&str; 2] = ["job", "instance"];
 
 /// Every `expr` of the dashboard.
 pub fn of_dashboard() -> Vec<String> {
-    let text = fs::read_to_string(project().join("config/grafana/thalweg.json")).unwrap();
-    let dashboard: Value = serde_json::from_str(&text).unwrap();
     let mut queries = Vec::new();
-    gather(&dashboard, &mut queries);
+    gather(&dashboard(), &mut queries);
     queries
+}
+
+fn dashboard() -> Value {
+    let text = fs::read_to_string(project().join("config/grafana/thalweg.json")).unwrap();
+    serde_json::from_str(&text).unwrap()
 }
 
 fn gather(value: &Value, queries: &mut Vec<String>) {
@@ -115,4 +118,35 @@ fn all_metrics_and_labels_exist() {
         .flat_map(|query| errors(query).into_iter().map(move |it| format!("{it}: {query}")))
         .collect();
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+}
+
+/// A dead broker has no series of its own, so only `up` can show it.
+#[test]
+fn dashboard_begins_with_the_brokers_that_are_down() {
+    let dashboard = dashboard();
+    let first_tile = dashboard["panels"][1]["targets"][0]["expr"].as_str().unwrap();
+    assert!(first_tile.starts_with("count(up{"), "{first_tile}");
+    let choice_of_brokers = dashboard["templating"]["list"][1]["query"].as_str().unwrap();
+    assert!(choice_of_brokers.starts_with("label_values(up{"), "{choice_of_brokers}");
+}
+
+#[test]
+fn legends_tell_brokers_and_their_disks_apart() {
+    let dashboard = dashboard();
+    let panels = dashboard["panels"].as_array().unwrap().iter();
+    let mut checked = 0;
+    for target in panels.filter_map(|panel| panel["targets"].as_array()).flatten() {
+        let query = target["expr"].as_str().unwrap();
+        let legend = target["legendFormat"].as_str().unwrap();
+        let mut words =
+            query.split(|character: char| !character.is_ascii_alphabetic() && character != '_');
+        let merges_brokers = words.any(|word| ["sum", "max", "min", "count"].contains(&word))
+            && !named(query).grouped.contains(&"directory".to_owned());
+        // Only its coordinator has the series of a group.
+        if !merges_brokers && !legend.contains("{{group}}") {
+            assert!(legend.contains("{{instance}}"), "{query} has the legend {legend}");
+            checked += 1;
+        }
+    }
+    assert!(checked > 20, "the dashboard's legends were not found: {checked}");
 }
