@@ -6,7 +6,9 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use axum::extract::{ConnectInfo, Request};
 use axum::middleware::map_request;
 use clap::Args;
+use futures_util::future::select_all;
 use serde::Serialize;
+use thalweg_broker::base::transport::PortListener;
 use thalweg_broker::config::Address;
 use thalweg_operations::failure::Failure;
 use thalweg_web::{Access, CommandOptions, Connection, Options, PathPrefix};
@@ -88,8 +90,10 @@ impl ConsoleArgs {
         let url = format!("http://{}/?token={token}", reachable(address));
         Ready { url, address, token }.announce(console)?;
         let _stop = stopping.drop_guard();
+        let sockets = PortListener::with_twin(listener, &[]).into_sockets();
+        let servers = sockets.map(|socket| axum::serve(socket, service.clone()).into_future());
         tokio::select! {
-            served = axum::serve(listener, service).into_future() => {
+            (served, ..) = select_all(servers) => {
                 served.map_err(|error| Failure::failed(format!("the console has ended: {error}")))
             }
             _ = signals.next() => Ok(()),

@@ -3,7 +3,7 @@
 //!
 //! The port of `schema_registry.listen` passes all paths on.
 //!
-//! Owns one socket, by default on the loopback address. Its own paths change nothing, and everybody
+//! Owns one port, by default on the loopback address. Its own paths change nothing, and everybody
 //! who can reach the address may see their data, unless `access.mode` demands a login. Limits
 //! connections, their idle time and concurrent renderings, so that clients cannot exhaust the
 //! broker.
@@ -29,7 +29,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Extension, Json, Router, middleware};
 use serde::{Deserialize, Serialize};
-use tokio::net::TcpListener;
 use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
@@ -49,6 +48,7 @@ use super::tls::TlsAcceptor;
 pub(super) use crate::base::Readiness;
 use crate::config::TlsMode;
 use crate::metrics::{self, Metrics};
+use crate::transport::PortListener;
 
 /// A connection on which no byte moves for this time is closed. It is also the time for the head of
 /// a request.
@@ -88,7 +88,7 @@ impl Sources {
 
 /// Serves requests until `stop`, then finishes those that have begun.
 pub(super) async fn serve(
-    listener: TcpListener,
+    listener: PortListener,
     tls: TlsAcceptor,
     access: HttpAccess,
     sources: Sources,
@@ -98,7 +98,7 @@ pub(super) async fn serve(
 }
 
 async fn serve_within(
-    listener: TcpListener,
+    listener: PortListener,
     tls: TlsAcceptor,
     access: HttpAccess,
     sources: Sources,

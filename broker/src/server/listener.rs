@@ -15,7 +15,7 @@ use std::time::Duration;
 use thalweg_protocol::native::Purpose;
 use thalweg_storage::fs::Resource;
 use thalweg_tls::Stream;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 
 use super::capacity::admission::{Admitted, Refused};
 use super::capacity::connection_slots::Slot;
@@ -27,7 +27,7 @@ use super::listener_context::ListenerContext;
 use super::peers::accept_broker;
 use crate::api::Service;
 use crate::metrics::ConnectionMetrics;
-use crate::transport::prepare;
+use crate::transport::{PortListener, prepare};
 
 /// The pause after a failed accept, for example without free descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
@@ -39,7 +39,7 @@ pub(super) const SURPLUS_MAX: usize = 16;
 const SURPLUS_HANDSHAKE_MAX: Duration = Duration::from_secs(1);
 
 /// Accepts until the broker stops.
-pub(super) async fn accept(socket: TcpListener, listener: Arc<ListenerContext>) {
+pub(super) async fn accept(socket: PortListener, listener: Arc<ListenerContext>) {
     loop {
         let accepted = tokio::select! {
             accepted = socket.accept() => accepted,

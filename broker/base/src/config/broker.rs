@@ -57,9 +57,10 @@ settings! {
         /// Where clients and other brokers connect. Each is
         /// [PROTOCOL://]HOST:PORT[?advertised=HOST:PORT], or a table with address, advertised and
         /// protocol. The protocol is "native", "kafka" (for existing Kafka clients) or "auto"
-        /// (both). "advertised" is the address that clients connect to. Port 0 takes a free one. A
-        /// listener may have its own "tls" (the mode), certificate, key, client CAs and passwords,
-        /// named as in the section `tls`, and a list of its only "logins":
+        /// (both). "advertised" is the address that clients connect to. Port 0 takes a free one.
+        /// 127.0.0.1 includes `::1`, so that localhost works. A listener may have its own "tls"
+        /// (the mode), certificate, key, client CAs and passwords, named as in the section `tls`,
+        /// and a list of its only "logins":
         /// `HOST:PORT?tls=off&logins=SCRAM-SHA-512+anonymous`.
         listeners: Vec<Listener> = vec![Listener::at(Address::new("127.0.0.1", 9092))],
             Allowed::Form(

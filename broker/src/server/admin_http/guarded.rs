@@ -25,7 +25,7 @@ use futures_util::future::BoxFuture;
 use thalweg_foundation::MutexExt;
 use thalweg_tls::Stream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::{Instant, Sleep};
 
 use super::permits::WaitPermit;
@@ -34,6 +34,7 @@ use crate::log_rate_limiter::LogRateLimiter;
 use crate::server::capacity::connection_slots::{ConnectionSlots, Slot, Vacated};
 use crate::server::closed::Closed;
 use crate::server::tls::{Channel, TlsAcceptor};
+use crate::transport::PortListener;
 
 /// Connections at once. One more evicts another.
 const CONNECTIONS_MAX: usize = 64;
@@ -43,7 +44,7 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
 /// Accepts connections and closes those that are idle or evicted.
 pub(super) struct Guarded {
-    listener: TcpListener,
+    listener: PortListener,
     tls: TlsAcceptor,
     slots: Arc<ConnectionSlots>,
     idle_max: Duration,
@@ -53,7 +54,7 @@ pub(super) struct Guarded {
 
 impl Guarded {
     /// Closes connections on which no byte moves for `idle_max`.
-    pub(super) fn new(listener: TcpListener, tls: TlsAcceptor, idle_max: Duration) -> Self {
+    pub(super) fn new(listener: PortListener, tls: TlsAcceptor, idle_max: Duration) -> Self {
         let slots = ConnectionSlots::new(CONNECTIONS_MAX);
         let clock = SystemClock::new();
         Self { listener, tls, slots, idle_max, clock, log_limiter: Arc::default() }

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use axum::extract::ConnectInfo;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 use crate::base::SystemClock;
@@ -33,8 +33,14 @@ impl Server {
         let tls = TlsAcceptor::off(Arc::new(SystemClock::new()), Arc::clone(&metrics.security));
         let access =
             HttpAccess::new(&BrokerConfig::default(), [127, 0, 0, 1].into(), Arc::default());
-        let serving =
-            tokio::spawn(serve_within(listener, tls, access, sources, stop.clone(), idle_max));
+        let serving = tokio::spawn(serve_within(
+            listener.into(),
+            tls,
+            access,
+            sources,
+            stop.clone(),
+            idle_max,
+        ));
         Self { address, readiness, metrics, stop, serving }
     }
 
@@ -194,7 +200,7 @@ async fn connection_is_not_idle_while_the_broker_is_busy() {
     };
     let router = Router::new().route("/", get(slow));
     let router = router.into_make_service_with_connect_info::<HttpPeer>();
-    tokio::spawn(axum::serve(Guarded::new(listener, tls, idle_max), router).into_future());
+    tokio::spawn(axum::serve(Guarded::new(listener.into(), tls, idle_max), router).into_future());
     // The read ends because the connection is idle after the response.
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.unwrap();

@@ -123,7 +123,7 @@ impl Called {
             connections: tasks.clone(),
             stop: stop.clone(),
         };
-        tasks.spawn("accept", &runtime, accept(socket, Arc::new(listener)));
+        tasks.spawn("accept", &runtime, accept(socket.into(), Arc::new(listener)));
         Self { address, access, replies, gone, stop: stop.drop_guard() }
     }
 

@@ -16,6 +16,7 @@ use crate::server::http_api::{HttpApi, HttpPort};
 use crate::server::listener_context::ListenerContext;
 use crate::server::login_policy::LoginPolicy;
 use crate::server::peers::PeerLinks;
+use crate::transport::PortListener;
 
 /// Makes the routes of a [port](HttpApi::port), or says why it cannot. Called on the runtime that
 /// serves them.
@@ -57,6 +58,8 @@ impl Listening {
     ) -> Result<SocketAddr, StartError> {
         let runtime = self.http.as_ref().unwrap_or(&self.control);
         let (socket, at) = bind_one(address, runtime)?;
+        let _within = runtime.enter();
+        let socket = PortListener::with_twin(socket, &[]);
         let tls = self.config.tls.server();
         let reloader = &self.auth.reloader;
         let tls = self.without_tls().with_optional_certificate(&self.config, tls, &at, reloader)?;
@@ -64,7 +67,6 @@ impl Listening {
         let metrics = Arc::clone(&self.metrics);
         let mut sources = Sources::new(readiness, metrics, Arc::clone(&self.clients));
         if let Some((routes, api)) = api {
-            let _within = runtime.enter();
             sources.port = api.port;
             let limits = Arc::clone(&api.listener.limits);
             sources.api = Some((routes(api).map_err(StartError::HttpApi)?, limits));

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use thalweg_storage::OpenFiles;
 use thalweg_storage::fs::{FileSystem, PatientFileSystem};
-use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
@@ -33,6 +32,7 @@ use crate::server::login_policy::LoginPolicy;
 use crate::server::peers::{BrokerAccess, PeerSecurity};
 use crate::server::requests::RequestCounts;
 use crate::server::tls::TlsAcceptor;
+use crate::transport::PortListener;
 
 /// The reason in `/readyz` while partitions are recovered.
 pub(super) const RECOVERING: &str = "the broker is recovering its partitions";
@@ -74,7 +74,7 @@ pub(super) struct Listening {
 
 impl Listening {
     /// Binds the sockets of the listeners. Returns them for [`Self::accept`].
-    pub(super) fn bind(config: BrokerConfig) -> Result<(Self, Vec<TcpListener>), StartError> {
+    pub(super) fn bind(config: BrokerConfig) -> Result<(Self, Vec<PortListener>), StartError> {
         let config = Arc::new(config);
         let metrics = Metrics::new(&config);
         let (data, control) = runtimes()?;
@@ -135,7 +135,7 @@ impl Listening {
         (Arc::new(PatientFileSystem::new(Arc::clone(fs), Arc::new(waiter))), open_files)
     }
 
-    pub(super) fn accept(&self, listeners: Vec<TcpListener>, contexts: Vec<ListenerContext>) {
+    pub(super) fn accept(&self, listeners: Vec<PortListener>, contexts: Vec<ListenerContext>) {
         let tasks = supervised(&self.metrics);
         for (socket, context) in listeners.into_iter().zip(contexts) {
             tasks.spawn("accept", self.control.handle(), accept(socket, Arc::new(context)));

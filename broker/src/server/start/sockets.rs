@@ -10,7 +10,7 @@ use tokio::runtime::Runtime;
 use super::error::StartError;
 use crate::cluster::Endpoint;
 use crate::config::{Address, BrokerConfig, Listener};
-use crate::transport::bind;
+use crate::transport::{PortListener, bind};
 
 /// The pause between two lookups of a listener's name, and their number: half a minute in all.
 const LOOKUP_PAUSE: Duration = Duration::from_millis(250);
@@ -23,7 +23,7 @@ pub(super) type Sockets = Vec<(Listener, SocketAddr)>;
 pub(super) fn bind_all(
     config: &BrokerConfig,
     runtime: &Runtime,
-) -> Result<(Sockets, Vec<TcpListener>), StartError> {
+) -> Result<(Sockets, Vec<PortListener>), StartError> {
     let is_in_cluster = !config.join.is_empty() || config.cluster_secret_file.is_some();
     let bind = |listener: &Listener| {
         if is_in_cluster {
@@ -32,7 +32,12 @@ pub(super) fn bind_all(
         let (socket, at) = bind_one(&listener.address, runtime)?;
         Ok(((listener.clone(), at), socket))
     };
-    config.listeners.iter().map(bind).collect()
+    let (bound, sockets): (Sockets, Vec<_>) =
+        config.listeners.iter().map(bind).collect::<Result<_, StartError>>()?;
+    let configured: Vec<_> = bound.iter().map(|(_, address)| *address).collect();
+    let _within = runtime.enter();
+    let listeners = sockets.into_iter().map(|socket| PortListener::with_twin(socket, &configured));
+    Ok((bound, listeners.collect()))
 }
 
 /// Waits a while if the name has no address yet. The name of a container is often published only

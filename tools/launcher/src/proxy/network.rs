@@ -1,7 +1,7 @@
 //! Opens and closes the proxies' ports, and switches the faults.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -130,9 +130,15 @@ async fn serve(port: Arc<Port>, mut state: watch::Receiver<State>) {
             tokio::time::sleep(LISTEN_PAUSE).await;
             continue;
         };
+        // The other address of `localhost`, unless the machine lacks IPv6.
+        let twin = listen((Ipv6Addr::LOCALHOST, port.reserved.socket_address().port()).into()).ok();
         let accepting = async {
             loop {
-                let Ok((stream, from)) = listener.accept().await else { continue };
+                let accepted = tokio::select! {
+                    accepted = listener.accept() => accepted,
+                    Some(accepted) = async { Some(twin.as_ref()?.accept().await) } => accepted,
+                };
+                let Ok((stream, from)) = accepted else { continue };
                 let line = Line::new(for_lines.clone(), Arc::clone(&port), broker, from);
                 // The task ends with either side of the connection, or with the runtime.
                 tokio::spawn(line.carry(stream));
@@ -146,7 +152,7 @@ async fn serve(port: Arc<Port>, mut state: watch::Receiver<State>) {
 }
 
 fn listen(address: SocketAddr) -> io::Result<TcpListener> {
-    let socket = TcpSocket::new_v4()?;
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
