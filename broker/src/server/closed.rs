@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::capacity::admission::Refused;
 use crate::auth::{LoginError, TooManyConnections};
 use crate::frontend::Frontend;
 
@@ -53,6 +54,9 @@ pub(super) enum Closed {
         "evicted before its handshake: as many newer connections are open without one as limits.handshakes_max allows"
     )]
     MadeRoom,
+    /// A newer connection has taken the place of this one at a limit.
+    #[error("evicted before its first byte: {0}")]
+    EvictedSilent(Refused),
     /// A response was too large for the memory that clients leave, and its protocol has no error
     /// for that.
     #[error("{0}")]
@@ -91,6 +95,7 @@ impl Closed {
             Self::UserConnectionsMax(_) => "user_connections_max",
             Self::NotAccepted(_) => "not_accepted",
             Self::MadeRoom => "handshakes_max",
+            Self::EvictedSilent(limit) => limit.label(),
             Self::NoMemory(_) => "answer_memory",
             Self::PinsDeleted(_) => "pins_deleted",
             Self::Stopping => "stopping",

@@ -2,7 +2,8 @@
 //!
 //! The runtime for *data* serves appends and reads; the runtime for *control* never touches a log.
 //! A sick broker shuts its gate (`client_gate.rs`), and then serves only control connections. Until
-//! its handshake, a connection has a slot from which newer connections may evict it.
+//! its handshake, a connection has a slot from which newer connections may evict it. On a listener
+//! without logins, the time for the handshake begins with the first byte.
 //!
 //! Accepts as soon as the broker listens, so that other brokers can probe it. Clients wait until
 //! the broker has started. Accepts on the runtime for control, so that a broker of a cluster still
@@ -26,6 +27,7 @@ use super::handshake::{Greeting, Opened, greet};
 use super::listener_context::ListenerContext;
 use super::peers::accept_broker;
 use crate::api::Service;
+use crate::config::TlsMode;
 use crate::metrics::ConnectionMetrics;
 use crate::transport::{PortListener, prepare};
 
@@ -68,7 +70,7 @@ pub(super) fn take(stream: TcpStream, address: SocketAddr, listener: &Arc<Listen
     let slots = if admitted.is_ok() { &listener.limits.handshakes } else { &listener.surplus };
     let slot = slots.occupy(address.ip());
     // The gate may be shut because no thread of the runtime for data is free.
-    let is_shut = listener.clients.get().is_some_and(|service| service.gate.is_shut());
+    let is_shut = listener.is_gate_shut();
     let runtime = if is_shut { &listener.control } else { &listener.data };
     let stream = stream.into_std();
     let context = Arc::clone(listener);
@@ -108,7 +110,7 @@ impl Drop for Counted {
 async fn serve(
     socket: TcpStream,
     address: SocketAddr,
-    admitted: Result<Admitted, Refused>,
+    mut admitted: Result<Admitted, Refused>,
     slot: Slot,
     is_shut: bool,
     listener: Arc<ListenerContext>,
@@ -122,12 +124,19 @@ async fn serve(
         Ok(_) => listener.limits.handshake_max,
         Err(_) => SURPLUS_HANDSHAKE_MAX.min(listener.limits.handshake_max),
     };
+    let opening = async {
+        if let Ok(admitted) = &mut admitted {
+            tolerate_silence(&socket, admitted, &slot, &listener).await?;
+        }
+        greet(socket, address, within, &listener).await
+    };
     let greeted = tokio::select! {
-        greeted = greet(socket, address, within, &listener) => greeted,
+        greeted = opening => greeted,
         () = slot.evicted() => Err(Closed::MadeRoom),
         () = listener.stop.cancelled() => Err(Closed::Stopping),
     };
     drop((slot, handshake));
+    let is_shut = is_shut || listener.is_gate_shut();
     // Boxed: a task is as large as its largest state, and connections before their handshake should
     // stay small.
     match (greeted, admitted) {
@@ -147,6 +156,26 @@ async fn serve(
             counted.end(refused.label());
         }
     }
+}
+
+/// On a listener without logins, waits for the first byte as long as for any request. Some clients
+/// connect at their start, and send nothing before their first record.
+async fn tolerate_silence(
+    socket: &TcpStream,
+    admitted: &mut Admitted,
+    slot: &Slot,
+    listener: &ListenerContext,
+) -> Result<(), Closed> {
+    if !listener.logins.has_no_logins() || listener.tls.mode() == TlsMode::Mutual {
+        return Ok(());
+    }
+    let silence_max = listener.limits.idle_max.max(listener.limits.handshake_max);
+    let mut first_byte = [0];
+    let waiting = tokio::time::timeout(silence_max, socket.peek(&mut first_byte));
+    let waited = admitted.while_silent(waiting).await.map_err(Closed::EvictedSilent)?;
+    waited.map_err(|_elapsed| Closed::Idle(silence_max))??;
+    slot.renew();
+    Ok(())
 }
 
 /// The client sees only a closed socket, so the log must name the setting.

@@ -54,6 +54,13 @@ pub(super) struct ListenerContext {
     pub(super) stop: CancellationToken,
 }
 
+impl ListenerContext {
+    /// Whether the broker turns new clients away.
+    pub(super) fn is_gate_shut(&self) -> bool {
+        self.clients.get().is_some_and(|service| service.gate.is_shut())
+    }
+}
+
 /// The parts of a started broker that connections of clients use.
 #[derive(Clone)]
 pub(super) struct ClientService {

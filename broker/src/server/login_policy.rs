@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use thalweg_auth::Applicant;
 
 use super::tls::Channel;
-use crate::config::{AccessMode, BrokerConfig, Logins, TlsMode};
+use crate::config::{AccessMode, BrokerConfig, Login, Logins, TlsMode};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LoginPolicy {
@@ -35,6 +35,11 @@ impl LoginPolicy {
     pub(super) fn within_process(config: &BrokerConfig) -> Self {
         let policy = Self::new(config, config.http_logins(), Ipv4Addr::LOCALHOST.into());
         Self { is_within_process: true, ..policy }
+    }
+
+    /// Whether all clients are anonymous.
+    pub(super) fn has_no_logins(self) -> bool {
+        self.logins.iter().eq([Login::Anonymous])
     }
 
     pub(super) fn applicant(

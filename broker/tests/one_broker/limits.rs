@@ -28,13 +28,25 @@ async fn excess_connections_are_closed_immediately() {
 }
 
 #[tokio::test]
-async fn connection_without_a_handshake_is_closed() {
-    let fixture = Fixture::start_with(|config| config.limits.handshake_ms_max = Millis::new(50));
+async fn time_for_the_handshake_begins_with_the_first_byte() {
+    let fixture = Fixture::start_with(|config| config.limits.handshake_ms_max = Millis::new(200));
     let mut silent = Connection::connect(&fixture.address()).await;
-    silent.closed().await;
-    let mut slow = Connection::connect(&fixture.address()).await;
-    slow.write(b"THL").await.unwrap();
-    slow.closed().await;
+    for _ in 0..2 {
+        let mut slow = Connection::connect(&fixture.address()).await;
+        slow.write(b"THL").await.unwrap();
+        slow.closed().await;
+    }
+    silent.write(&greeting()).await.unwrap();
+    assert!(silent.answer::<thalweg_protocol::native::HandshakeResponse>().await.is_some());
+}
+
+#[tokio::test]
+async fn silent_connection_is_closed_at_the_idle_limit() {
+    let fixture = Fixture::start_with(|config| {
+        config.limits.handshake_ms_max = Millis::new(50);
+        config.limits.connection_idle_ms_max = Millis::new(100);
+    });
+    Connection::connect(&fixture.address()).await.closed().await;
 }
 
 #[tokio::test]

@@ -223,6 +223,23 @@ fn unfinished_handshakes_keep_no_client_out() {
 }
 
 #[test]
+fn silent_connections_keep_no_client_out() {
+    for limit in ["connections_max", "connections_per_address_max", "handshakes_max"] {
+        let temp = tempfile::tempdir().unwrap();
+        let setting = format!("limits.{limit}=20");
+        let settings = [&setting, "limits.handshake_ms_max=5m", NO_CONSOLE, "log.level=error"];
+        let broker = Broker::start_set(&temp.path().join("data"), &settings, &[]);
+        let mut earlier = BlockingConnection::greeted(&broker.address).unwrap();
+        let connect = |_| BlockingConnection::connect(&broker.address).unwrap();
+        let _silent: Vec<_> = (0..50).map(connect).collect();
+        broker.metrics_until("all places are taken", |now| now.sum(CLOSED, limit) >= 30.0);
+        runtime().block_on(good::client(&broker).admin().list_topics()).unwrap();
+        earlier.send(&sentinel()).unwrap();
+        assert!(earlier.answer().unwrap().is_some(), "{limit} has evicted a client");
+    }
+}
+
+#[test]
 fn connection_with_half_a_frame_is_closed() {
     let temp = tempfile::tempdir().unwrap();
     let settings = ["limits.slow_reader_ms_max=300ms", NO_CONSOLE];

@@ -206,7 +206,8 @@ settings! {
         /// still sent whole.
         fetch_bytes_max: ByteSize = ByteSize::mib(55),
             Allowed::Size(ByteSize::kib(64), ByteSize::gib(1));
-        /// Connections at a time, on all listeners together. Further ones are closed.
+        /// Connections at a time, on all listeners together. A further connection evicts a
+        /// connection that has sent nothing to a listener without logins, or else is closed.
         connections_max: u32 = 10_000, Allowed::Count(1, 1_000_000);
         /// Connections at a time from one address.
         connections_per_address_max: u32 = 8_000, Allowed::Count(1, 1_000_000);
@@ -215,7 +216,7 @@ settings! {
         /// address that has the most.
         handshakes_max: u32 = 1_000, Allowed::Count(1, 1_000_000);
         /// The time after which a connection that has not finished its handshake and its login is
-        /// closed.
+        /// closed. On a listener without logins, the time begins with the first byte.
         handshake_ms_max: Millis = Millis::seconds(10),
             Allowed::Time(Millis::new(10), Millis::hours(1));
         /// The time after which a connection without requests is closed.

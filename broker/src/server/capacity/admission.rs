@@ -1,11 +1,15 @@
 //! How many connections may be open, in total and from one address. The HTTP API counts its
 //! requests in the same way.
+//!
+//! A *silent* connection has not sent its first byte. At a limit, a new connection takes the place
+//! of the oldest silent connection, from its own address if possible.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex};
 
 use thalweg_foundation::MutexExt;
+use tokio::sync::oneshot;
 
 /// Counts open connections and refuses those beyond the limits.
 #[derive(Debug)]
@@ -19,6 +23,46 @@ pub(crate) struct Admission {
 struct Open {
     total: usize,
     by_address: HashMap<IpAddr, usize>,
+    /// By number: a higher number is newer.
+    silent: BTreeMap<u64, SilentConnection>,
+    next_number: u64,
+}
+
+#[derive(Debug)]
+struct SilentConnection {
+    address: IpAddr,
+    /// Gets the limit that has evicted the connection.
+    evict: oneshot::Sender<Refused>,
+}
+
+impl Open {
+    fn release(&mut self, address: IpAddr) {
+        self.total = self.total.saturating_sub(1);
+        if let Some(count) = self.by_address.get_mut(&address) {
+            *count -= 1;
+            if *count == 0 {
+                self.by_address.remove(&address);
+            }
+        }
+    }
+
+    /// Evicts a silent connection for a new connection from `address`, or else refuses the latter.
+    /// With `takes_any`, the evicted connection may have another address.
+    fn make_room(
+        &mut self,
+        address: IpAddr,
+        limit: Refused,
+        takes_any: bool,
+    ) -> Result<(), Refused> {
+        let own = self.silent.iter().find(|(_, silent)| silent.address == address);
+        let any = self.silent.first_key_value().filter(|_| takes_any);
+        let number = own.or(any).map(|(number, _)| *number);
+        let evicted = number.and_then(|number| self.silent.remove(&number)).ok_or(limit)?;
+        self.release(evicted.address);
+        // The connection may be ending anyway.
+        let _ = evicted.evict.send(limit);
+        Ok(())
+    }
 }
 
 /// Why a connection was refused.
@@ -55,6 +99,8 @@ impl Refused {
 pub(crate) struct Admitted {
     admission: Arc<Admission>,
     address: IpAddr,
+    /// Its number among the silent connections. It stays set after an eviction.
+    silent_number: Option<u64>,
 }
 
 impl Admission {
@@ -88,34 +134,72 @@ impl Admission {
 
     fn admit_within(self: &Arc<Self>, address: IpAddr, share: usize) -> Result<Admitted, Refused> {
         let mut open = self.open.locked();
-        if open.total >= self.connections_max {
-            return Err(Refused::Total(open.total));
+        let count = open.by_address.get(&address).copied().unwrap_or(0);
+        let total = open.total;
+        let limit = if total >= self.connections_max {
+            Some(Refused::Total(total))
+        } else {
+            (count >= share).then_some(Refused::Address(count))
+        };
+        if let Some(limit) = limit {
+            let takes_any = count < share;
+            open.make_room(address, limit, takes_any)?;
         }
-        let count = open.by_address.entry(address).or_default();
-        if *count >= share {
-            return Err(Refused::Address(*count));
-        }
-        *count += 1;
+        *open.by_address.entry(address).or_default() += 1;
         open.total += 1;
-        Ok(Admitted { admission: Arc::clone(self), address })
+        Ok(Admitted { admission: Arc::clone(self), address, silent_number: None })
+    }
+}
+
+impl Admitted {
+    /// Counts the connection as silent until `first_byte` completes. Fails if a new connection has
+    /// taken its place meanwhile.
+    pub(crate) async fn while_silent<T>(
+        &mut self,
+        first_byte: impl Future<Output = T>,
+    ) -> Result<T, Refused> {
+        let (evict, mut evicted) = oneshot::channel();
+        let number = {
+            let mut open = self.admission.open.locked();
+            open.next_number += 1;
+            let number = open.next_number;
+            open.silent.insert(number, SilentConnection { address: self.address, evict });
+            number
+        };
+        self.silent_number = Some(number);
+        let result = tokio::select! {
+            result = first_byte => result,
+            Ok(limit) = &mut evicted => return Err(limit),
+        };
+        // An eviction sends its limit under this lock, so none can come after the check.
+        let mut open = self.admission.open.locked();
+        if let Ok(limit) = evicted.try_recv() {
+            return Err(limit);
+        }
+        open.silent.remove(&number);
+        self.silent_number = None;
+        Ok(result)
     }
 }
 
 impl Drop for Admitted {
     fn drop(&mut self) {
         let mut open = self.admission.open.locked();
-        open.total = open.total.saturating_sub(1);
-        if let Some(count) = open.by_address.get_mut(&self.address) {
-            *count -= 1;
-            if *count == 0 {
-                open.by_address.remove(&self.address);
-            }
+        let was_evicted =
+            self.silent_number.is_some_and(|number| open.silent.remove(&number).is_none());
+        if !was_evicted {
+            open.release(self.address);
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::future::{pending, ready};
+    use std::pin::pin;
+
+    use futures_util::FutureExt;
+
     use super::*;
 
     #[test]
@@ -130,5 +214,26 @@ mod tests {
         assert_eq!(admission.admit(two).unwrap_err(), Refused::Total(3));
         drop(first);
         assert!(admission.admit(two).is_ok());
+    }
+
+    #[tokio::test]
+    async fn silent_connection_makes_room_only_where_it_helps() {
+        let admission = Admission::new(3, 2);
+        let [one, two, three] = [1, 2, 3].map(|host| IpAddr::from([10, 0, 0, host]));
+        let mut talking = admission.admit(one).unwrap();
+        talking.while_silent(ready(())).await.unwrap();
+        let _second = admission.admit(one).unwrap();
+        let mut silent = admission.admit(two).unwrap();
+        let _newest = {
+            let mut silence = pin!(silent.while_silent(pending::<()>()));
+            assert!(silence.as_mut().now_or_never().is_none());
+            assert!(admission.admit(one).is_err(), "this address has its share already");
+            let newest = admission.admit(three).unwrap();
+            assert_eq!(silence.await, Err(Refused::Total(3)));
+            newest
+        };
+        drop(silent);
+        assert_eq!(admission.open_connections(), 3);
+        assert_eq!(admission.admit(three).unwrap_err(), Refused::Total(3));
     }
 }

@@ -130,6 +130,11 @@ impl Slot {
         SlotGuard { slot: is_protected.then_some(self) }
     }
 
+    /// Lets the slot count as the newest.
+    pub(crate) fn renew(&self) {
+        drop(self.protect());
+    }
+
     /// Frees the slot until the guard is dropped; then it counts as the newest. The caller must
     /// limit such connections.
     pub(crate) fn vacate(self: &Arc<Self>) -> Vacated {

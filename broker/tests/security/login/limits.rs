@@ -65,7 +65,9 @@ async fn only_a_required_login_has_a_deadline() {
     });
     // Clients ask for the versions, and then keep the connection until they need it.
     let mut idle = greeted(&optional).await;
+    let mut silent = Wire::plain(&required).await;
     assert_eq!(greeted(&required).await.frame().await, None);
+    assert_eq!(silent.frame().await, None);
     assert!(idle.is_served().await);
 }
 
