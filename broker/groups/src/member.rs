@@ -8,6 +8,7 @@ use thalweg_protocol::{MemberEpoch, TopicId};
 
 use crate::options::Topics;
 use crate::partitions::Partitions;
+use crate::queue::Loan;
 use crate::request::Subscription;
 use crate::stored::{Current, StoredMember};
 use crate::viewer::Viewer;
@@ -38,6 +39,7 @@ pub(crate) struct Member {
     pub(crate) topics: Arc<[TopicId]>,
     /// Whether its last heartbeat came from a share consumer of Kafka's clients.
     pub(crate) is_share_consumer: bool,
+    pub(crate) loan: Loan,
 }
 
 impl Default for Member {
@@ -59,6 +61,7 @@ impl Default for Member {
             viewer: None,
             topics: Arc::default(),
             is_share_consumer: false,
+            loan: Loan::default(),
         }
     }
 }

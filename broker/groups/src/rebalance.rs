@@ -186,12 +186,14 @@ impl Rebalances<'_> {
             None
         };
         let member = group.members.get(beat.member.as_str())?;
-        let assigned = shared.as_ref().unwrap_or(&member.current.assigned);
+        let assigned = shared.as_ref().map_or(&member.current.assigned, |it| &it.partitions);
+        let interval_max = shared.as_ref().and_then(|it| it.heartbeat_interval_max);
+        let interval_ms = interval_max.and_then(|time| u32::try_from(time.as_millis()).ok());
         let is_known = member.reported.as_ref() == Some(assigned);
         Some(HeartbeatAnswer {
             epoch: member.current.epoch,
-            heartbeat_interval_ms: self.groups.options.heartbeat_interval_ms,
-            is_settled: member.is_settled(),
+            heartbeat_interval_ms: interval_ms.unwrap_or(self.groups.options.heartbeat_interval_ms),
+            is_settled: if shared.is_some() { interval_max.is_none() } else { member.is_settled() },
             target: (!is_known).then(|| by_topic(assigned, self.context.topics)),
         })
     }

@@ -97,7 +97,8 @@ pub struct HeartbeatAnswer {
     pub epoch: MemberEpoch,
     /// The time until the next heartbeat.
     pub heartbeat_interval_ms: u32,
-    /// Whether the member owns exactly the partitions that it should.
+    /// Whether the member owns exactly the partitions that it should. A share consumer that
+    /// may be lent to another leader is never settled.
     pub is_settled: bool,
     /// All partitions that the member should own now; `None` if they have not changed. Repeated
     /// until `owned` contains the same.

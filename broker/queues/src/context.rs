@@ -27,6 +27,9 @@ pub struct QueueContext<'a> {
     /// Whether it has metadata version 7, so that every broker reads saves and receipts with a
     /// [`Generation`](crate::Generation).
     pub has_generations: bool,
+    /// Whether the shard may lend share consumers to other leaders. That needs several brokers, and
+    /// metadata version 8.
+    pub lends_members: bool,
     pub limits: Limits,
     pub logs: &'a dyn Logs,
 }

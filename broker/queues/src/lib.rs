@@ -31,6 +31,7 @@ mod entries;
 mod epochs;
 mod export;
 mod history;
+mod idle_members;
 mod keys;
 mod letter;
 mod memory;

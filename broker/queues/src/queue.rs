@@ -34,6 +34,7 @@ use self::invariants::check_invariants;
 use crate::chunk::Chunk;
 use crate::context::QueueContext;
 use crate::effect::{Effect, QueuePartitionId};
+use crate::idle_members::IdleMembers;
 use crate::memory::Memory;
 use crate::queue_partition::QueuePartition;
 use crate::request::{Acknowledgement, Delivery, Member, QueueError, Request, RequestId};
@@ -53,6 +54,7 @@ pub struct Queue {
     tracked: BTreeMap<TopicPartition, Tracked>,
     requests: Requests,
     windows: Windows,
+    idle_members: IdleMembers,
     call: Option<Call>,
     /// The number in the newest [`QueuePartitionId`].
     last_number: u64,
@@ -84,6 +86,8 @@ struct Tracked {
     may_begin: bool,
     /// Whether the coordinator has found work that needs no worker.
     is_woken: bool,
+    /// Whether a share consumer has fetched from the partition.
+    has_members: bool,
     /// The acknowledgements that wait for the open, and the commands that wait for reads, each with
     /// its index in its request.
     deferred: Vec<(RequestId, usize)>,
@@ -138,7 +142,7 @@ enum Location {
 #[derive(Debug)]
 struct Call {
     message: QueueCall,
-    /// The queue partition of each step.
+    /// The queue partition of each step, except a last step that names idle members.
     partitions: Vec<QueuePartitionId>,
     /// The time of the next attempt; `None` while an attempt is in flight.
     repeats: Option<Monotonic>,
@@ -153,6 +157,7 @@ impl Tracked {
             may_add_topic: false,
             may_begin: false,
             is_woken: false,
+            has_members: false,
             expects_fetch: false,
             deferred: Vec::new(),
             used: now,
@@ -203,6 +208,7 @@ impl Queue {
             tracked: BTreeMap::new(),
             requests: Requests::default(),
             windows: Windows::default(),
+            idle_members: IdleMembers::default(),
             call: None,
             last_number: 0,
             random: fastrand::Rng::with_seed(seed),
@@ -448,6 +454,10 @@ impl Queue {
         let Stage::Open(partition) = &mut tracked.stage else { return };
         if std::mem::take(&mut tracked.is_woken) {
             partition.begin_look_ahead(context.now);
+        }
+        // The shard lends members only for jobs that it knows of, and no fetch would find these.
+        if context.lends_members && tracked.has_members && tracked.fetches.waiting == 0 {
+            partition.look_at_new_records(log, context.now);
         }
         partition.update(log, context);
         self.run_commands(at, context);

@@ -83,7 +83,7 @@ const KEYS: &[Key] = &[
         doc: "The most deliveries of a record. 0 is unlimited, so that a key never skips a failing record." },
     Key { name: "share.heartbeat.interval.ms", kind: Int, default: "5000",
         apply: |group, text| time(text, &(100..=HOUR_MS), &mut group.heartbeat_interval),
-        doc: "The time between the heartbeats of a member; at most a third of the session timeout applies." },
+        doc: "The time between the heartbeats of a member; at most a third of the session timeout applies. Share consumers with several leaders send them at least every 2 s." },
     Key { name: "share.isolation.level", kind: Text, default: "read_uncommitted",
         apply: |group, text| switch(text, ["read_uncommitted", "read_committed"], &mut group.reads_committed),
         doc: "With read_committed, aborted records are skipped, and all records wait behind an open transaction." },

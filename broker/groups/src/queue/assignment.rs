@@ -3,7 +3,8 @@
 //! Kafka's clients fetch badly from several leaders. Java fetches from all at once, and locks
 //! expire in its buffer. librdkafka asks them in turn, and waits at each leader without records. So
 //! a member gets the partitions of one leader if the members suffice. Otherwise a leader without
-//! records is told to respond at once while another leader has a backlog.
+//! records is told to respond at once while another leader has a backlog. An idle member is
+//! [lent](super::lending) to a leader whose members are busy.
 //!
 //! Partitions count for their preferred leader, so that no member changes its partitions when a
 //! broker restarts. An assignment is only advice: it is not stored, and a member may fetch from any
@@ -22,17 +23,23 @@ use crate::partitions::Partitions;
 /// its session ends.
 const SILENCE_MAX: Duration = Duration::from_secs(11);
 
+pub(crate) struct QueueAssignment {
+    /// The partitions from which the member should fetch.
+    pub(crate) partitions: Partitions,
+    /// The longest time until the next heartbeat, if a loan may change the partitions.
+    pub(crate) heartbeat_interval_max: Option<Duration>,
+}
+
 impl Group {
-    /// The partitions from which a member of a queue should fetch.
     pub(crate) fn queue_assignment(
         &mut self,
         id: &str,
         context: &GroupContext<'_>,
-    ) -> Option<Partitions> {
+    ) -> Option<QueueAssignment> {
         let member = self.members.get(id)?;
         let all = Partitions::of_topics(&*member.topics, context.topics);
         if !member.is_share_consumer {
-            return Some(all);
+            return Some(QueueAssignment { partitions: all, heartbeat_interval_max: None });
         }
         let is_peer = |other: &Member| {
             other.is_share_consumer
@@ -45,13 +52,37 @@ impl Group {
         for at in all.iter() {
             by_leader.entry(context.topics.preferred_leader(at)).or_default().push(at);
         }
-        let leaders: Vec<_> = by_leader.into_values().collect();
-        let sizes: Vec<_> = leaders.iter().map(Vec::len).collect();
-        let chosen = leaders_of(rank, peers.len().max(1), &sizes);
+        let leaders: Vec<_> = by_leader.keys().copied().collect();
+        let sizes: Vec<_> = by_leader.values().map(Vec::len).collect();
+        let own = leaders_of(rank, peers.len().max(1), &sizes);
+        let own = own.into_iter().map(|index| leaders[index]).collect();
+
+        self.spread.follow(&self.saves, context.now);
+        let mut ready = self.spread.ready_jobs(&all, context);
+        for leader in peers.iter().filter_map(|(_, peer)| peer.loan.arriving_at(context.now)) {
+            ready.entry(leader).and_modify(|jobs| jobs.arriving += 1);
+        }
+        let loan = &mut self.members.get_mut(id)?.loan;
+        let chosen = loan.update(own, &ready, context.now);
+        let heartbeat_interval_max =
+            (leaders.len() > 1).then(|| loan.heartbeat_interval(&ready, context.now));
         if chosen.len() > 1 {
             self.spread.note_shared(context.now.plus(SILENCE_MAX));
+            for (leader, jobs) in ready.iter().filter(|(leader, _)| chosen.contains(leader)) {
+                self.spread.note_ready(*leader, jobs, context.now);
+            }
         }
-        Some(chosen.into_iter().flat_map(|leader| leaders[leader].iter().copied()).collect())
+        let partitions = chosen.iter().filter_map(|leader| by_leader.get(leader)).flatten();
+        Some(QueueAssignment { partitions: partitions.copied().collect(), heartbeat_interval_max })
+    }
+
+    /// Notes a leader's report that these members wait for jobs.
+    pub(super) fn note_idle_members(&mut self, ids: &[String], context: &GroupContext<'_>) {
+        for id in ids {
+            if let Some(member) = self.members.get_mut(id.as_str()) {
+                member.loan.note_idle(context.now);
+            }
+        }
     }
 }
 

@@ -8,12 +8,14 @@
 
 mod assignment;
 mod chain;
+mod lending;
 mod rules;
 mod save;
 mod spread;
 mod topic_names;
 
 pub(crate) use chain::SaveChain;
+pub(crate) use lending::Loan;
 pub use save::{
     Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart, QueueStep,
     Save, ScannedEpoch, StepOutcome,

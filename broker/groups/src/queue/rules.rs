@@ -184,6 +184,10 @@ impl Queues<'_> {
                 QueueStep::Save { save } => {
                     self.store_save(&name, at, save).then(|| self.confirmation(&name, at))
                 }
+                QueueStep::Idle { members } => self.groups.table.get_mut(&name).map(|group| {
+                    group.note_idle_members(&members, self.context);
+                    StepOutcome::Confirmed
+                }),
             };
             outcomes.push(outcome.unwrap_or(StepOutcome::Refused));
         }
@@ -244,6 +248,9 @@ impl Queues<'_> {
                 && (save.slot == 0 || matches!(save.follows, Basis::Save { .. }));
             if !(follows && is_valid && self.is_leader(name, at, save.leader_epoch)) {
                 return false;
+            }
+            if let Some(group) = self.groups.table.get_mut(name) {
+                group.spread.note_save(at, &save, self.context.now);
             }
             self.groups.write(Record::Save(Arc::clone(name), at, save.slot, Some(save)));
         }

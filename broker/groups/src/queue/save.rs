@@ -83,6 +83,11 @@ pub enum QueueStep {
     Save {
         save: Save,
     },
+    /// Names the share consumers that have lately waited for jobs at this leader. It concerns all
+    /// partitions of the call, and needs metadata version 8.
+    Idle {
+        members: Vec<String>,
+    },
 }
 
 /// The result of a [`QueueStep`].
@@ -149,7 +154,8 @@ encode_enum! {
     Wire: QueueStep as u8 {
         0 => Open { leader_epoch, may_add_topic },
         1 => Compare { basis },
-        2 => Save { save }
+        2 => Save { save },
+        3 => Idle { members }
     }
 }
 

@@ -90,16 +90,29 @@ impl Queue {
                 break;
             }
         }
+        if let Some(partition) = partitions.first().map(|id| id.at) {
+            steps.extend(self.report_idle_members(context).map(|step| (partition, step)));
+        }
         let message = QueueCall { group: self.group.clone(), steps };
         self.effects.push(Effect::Call(message.clone()));
         self.call = Some(Call { message, partitions, repeats: None });
+    }
+
+    /// The step that names the idle members, if a report is due and there are any.
+    fn report_idle_members(&mut self, context: &QueueContext<'_>) -> Option<QueueStep> {
+        if !context.lends_members || !self.idle_members.is_report_due(context.now) {
+            return None;
+        }
+        let members = self.idle_members.report(context.now);
+        // In a paused queue, no other leader has jobs for them either.
+        (!members.is_empty() && !context.settings.is_paused).then_some(QueueStep::Idle { members })
     }
 
     /// The result of an [`Effect::Call`].
     pub fn on_reply(&mut self, result: Result<QueueReply, ApiError>, context: &QueueContext<'_>) {
         let Some(mut call) = self.call.take() else { return };
         let QueueReply { outcomes, is_full } = match result {
-            Ok(reply) if reply.outcomes.len() == call.partitions.len() => reply,
+            Ok(reply) if reply.outcomes.len() == call.message.steps.len() => reply,
             Err(error) if is_final(error.code) => return self.fail_all(&error),
             _ => {
                 call.repeats = Some(context.now.plus(PAUSE));
@@ -108,7 +121,7 @@ impl Queue {
             }
         };
         for (id, outcome) in call.partitions.into_iter().zip(outcomes) {
-            if outcome == StepOutcome::Hurry {
+            if outcome == StepOutcome::Hurry && !context.settings.is_paused {
                 self.hurry(context.now);
             }
             let Some(tracked) = self.tracked_as(id) else { continue };

@@ -58,6 +58,7 @@ impl Queue {
                 tracked.fetches.alone += alone;
                 tracked.may_add_topic = may_add_topics;
                 tracked.may_begin = true;
+                tracked.has_members |= member.is_some();
                 tracked.expects_fetch = true;
                 if let Some((partition, member)) = tracked.open_partition().zip(member.as_ref()) {
                     partition.shorten_former_locks(member, context.now);
@@ -67,6 +68,9 @@ impl Queue {
         }
         if let Some(pending) = self.requests.get_mut(id).filter(|_| !failed.is_empty()) {
             pending.fail_partitions(failed);
+        }
+        if let Some(member) = member.as_ref().filter(|_| context.lends_members && !has_locks) {
+            self.idle_members.on_fetch(member, context.now);
         }
         self.requests.fetching.insert(id);
         self.requests.acquiring.extend((acquires > 0).then_some(id));
@@ -217,6 +221,7 @@ impl Queue {
         } else if !room.is_empty() {
             if let Some(member) = &member {
                 self.windows.on_delivery(member, context.now);
+                self.idle_members.on_delivery(member, context.now);
             }
             self.end_fetch(id);
         }

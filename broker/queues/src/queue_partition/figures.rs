@@ -16,7 +16,7 @@ use thalweg_protocol::native::QueueLimit;
 
 use super::{Damage, Purpose, QueuePartition};
 use crate::chunk::RecordFacts;
-use crate::context::QueueContext;
+use crate::context::{LogFacts, QueueContext};
 
 pub(super) const EMPTY_SUMMARY: QueueSummary = QueueSummary {
     limit: None,
@@ -40,6 +40,13 @@ const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
 impl QueuePartition {
     pub(crate) fn begin_look_ahead(&mut self, now: Monotonic) {
         self.look_ahead_end = now.plus(LOOK_AHEAD);
+    }
+
+    /// Looks ahead if the log has records that are not scanned yet.
+    pub(crate) fn look_at_new_records(&mut self, log: LogFacts, now: Monotonic) {
+        if self.backlog.end() < log.readable_end && self.lacks_look_ahead() {
+            self.begin_look_ahead(now);
+        }
     }
 
     pub(super) fn looks_ahead(&self, now: Monotonic) -> bool {

@@ -41,6 +41,8 @@ pub struct Script {
     pub reads: Vec<Offset>,
     /// The last save that was sent.
     pub save: Option<Save>,
+    /// The members in all reports of idle members.
+    pub idle_members: Vec<String>,
     /// The letters, which are committed at once.
     pub letters: Vec<Letter>,
     /// Whether the next append of letters reports a failure, although it has written them.
@@ -68,6 +70,7 @@ impl Script {
             reads: Vec::new(),
             wall: TimestampMs::new(0),
             save: None,
+            idle_members: Vec::new(),
             letters: Vec::new(),
             loses_confirmation: false,
             response: Response::default(),
@@ -120,6 +123,7 @@ impl Script {
             settings_confirmed: self.settings_lag.map(confirmed),
             has_summaries: true,
             has_generations: self.has_generations,
+            lends_members: true,
             limits: self.limits,
             logs: &self.log,
         };
@@ -250,8 +254,12 @@ impl Script {
             for effect in self.with(Queue::step).unwrap() {
                 match effect {
                     Effect::Call(call) => {
-                        if let [(_, QueueStep::Save { save })] = &call.steps[..] {
-                            self.save = Some(save.clone());
+                        for (_, step) in call.steps.clone() {
+                            match step {
+                                QueueStep::Save { save } => self.save = Some(save),
+                                QueueStep::Idle { members } => self.idle_members.extend(members),
+                                _ => {}
+                            }
                         }
                         self.call = Some(call);
                     }

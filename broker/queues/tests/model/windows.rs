@@ -210,3 +210,37 @@ fn idle_member_begins_anew() {
 fn own_worker_gets_the_jobs_that_it_asks_for() {
     assert_eq!(Consumer::with_backlog(100).script.take(80, 1 << 20).len(), 80);
 }
+
+/// Whether the leader reports a member as idle whose job of `job_ms` comes every 400 ms.
+fn is_reported_as_idle(job_ms: u64, is_paused: bool) -> bool {
+    let mut consumer = Consumer::with_backlog(0);
+    consumer.script.settings.is_paused = is_paused;
+    for _ in 0..20 {
+        consumer.poll();
+        consumer.script.wait(Duration::from_millis(400 - job_ms));
+        consumer.script.append(1);
+        let jobs = consumer.poll();
+        consumer.script.wait(Duration::from_millis(job_ms));
+        if !jobs.is_empty() {
+            consumer.acknowledge(&jobs, Verdict::Accept);
+        }
+    }
+    !consumer.script.idle_members.is_empty()
+}
+
+#[test]
+fn member_that_mostly_waits_is_reported_as_idle() {
+    assert!(is_reported_as_idle(10, false));
+    assert!(!is_reported_as_idle(350, false));
+    assert!(!is_reported_as_idle(10, true));
+}
+
+#[test]
+fn jobs_behind_a_busy_member_are_saved_without_a_wake_up() {
+    let mut consumer = Consumer::with_backlog(1);
+    assert_eq!(consumer.poll().len(), 1);
+    consumer.script.append(3);
+    consumer.script.run(true);
+    consumer.script.wait(Duration::from_secs(1));
+    assert_eq!(consumer.script.save.unwrap().progress.available, 3);
+}

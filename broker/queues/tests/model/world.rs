@@ -226,6 +226,7 @@ impl World {
                 settings,
                 settings_confirmed,
                 has_summaries: true,
+                lends_members: true,
                 has_generations: true,
                 limits,
                 logs: log,

@@ -198,6 +198,11 @@ mod tests {
             ShardCall::Queue { call: QueueCall { group: group(), steps } },
             "04 0001 67 00000002 P 00 00000005 01 P 01 00 0000000000000006",
         );
+        let steps = vec![(at, QueueStep::Idle { members: vec!["m".to_owned()] })];
+        check_call(
+            ShardCall::Queue { call: QueueCall { group: group(), steps } },
+            "04 0001 67 00000001 P 03 00000001 0001 6d",
+        );
         let letter = Letter { offset: Offset::new(8), attempts: 2, message: group(), record: None };
         let letters = Letters {
             group: group(),

@@ -27,7 +27,9 @@ use super::logs::LedLogs;
 use super::lost_locks::LostLocks;
 use super::reports;
 use crate::base::Monotonic;
-use crate::cluster::{ImagePart, ImageWatch, MetadataIndex, UPKEEP_SINCE, WITNESSES_SINCE};
+use crate::cluster::{
+    ImagePart, ImageWatch, MetadataIndex, SHARING_SINCE, UPKEEP_SINCE, WITNESSES_SINCE,
+};
 use crate::config::GroupSettings;
 use crate::log_rate_limiter::LogRateLimiter;
 use crate::partition::Reader;
@@ -194,6 +196,7 @@ impl Worker {
             settings_confirmed: if image.brokers().len() == 1 { Some(now) } else { confirmed },
             has_summaries: image.metadata_version() >= WITNESSES_SINCE,
             has_generations: image.metadata_version() >= UPKEEP_SINCE,
+            lends_members: image.metadata_version() >= SHARING_SINCE && image.brokers().len() > 1,
             limits: Limits { window_min, ..Limits::DEFAULT },
             logs: &LedLogs {
                 table: &options.table,

@@ -14,6 +14,7 @@ mod costs;
 mod defects;
 mod described;
 mod former_topics;
+mod lending;
 mod limits;
 mod network;
 mod queues;

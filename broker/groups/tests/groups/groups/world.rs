@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use thalweg_groups::{TopicChanges, TopicFacts, Topics};
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 
 #[derive(Clone, Debug)]
 pub struct Topic {
@@ -168,6 +168,11 @@ impl Topics for World {
 
     fn leader_epoch(&self, at: TopicPartition) -> Option<LeaderEpoch> {
         self.with_id(at.topic).map(|_| LeaderEpoch::FIRST)
+    }
+
+    /// Each partition of a topic has a leader of its own.
+    fn preferred_leader(&self, at: TopicPartition) -> BrokerId {
+        BrokerId::new(at.partition.get())
     }
 
     fn log_end(&self, at: TopicPartition) -> Option<Offset> {

@@ -1,6 +1,5 @@
 //! Heartbeats of members whose partitions the broker assigns, and of the members of queues.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::MemberEpoch;
@@ -80,7 +79,7 @@ impl Call for QueueHeartbeat {
             &context,
             move |answer| {
                 let Answer::Heartbeat(answer) = answer else { return None };
-                Some(HeartbeatAnswer { heartbeat_interval_ms, ..answer })
+                Some(paced(answer, heartbeat_interval_ms))
             },
         )
     }
@@ -122,9 +121,10 @@ impl Call for PacedHeartbeat {
     }
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<HeartbeatAnswer> {
-        let config = Arc::clone(&services.config);
-        let heartbeat = with_timeouts(&config.groups, self.0);
-        send(&services, heartbeat, &context, move |answer| with_interval(&config.groups, answer))
+        let config = &services.config.groups;
+        let heartbeat = with_timeouts(config, self.0);
+        let calm = session_timeout_ms(config) / HEARTBEATS_PER_SESSION;
+        send(&services, heartbeat, &context, move |answer| paced(answer, calm))
     }
 }
 
@@ -166,9 +166,9 @@ fn with_timeouts(config: &GroupsConfig, heartbeat: Heartbeat) -> Heartbeat {
     }
 }
 
-/// The same response. The next heartbeat comes soon only while partitions move.
-fn with_interval(config: &GroupsConfig, answer: HeartbeatAnswer) -> HeartbeatAnswer {
-    let calm = session_timeout_ms(config) / HEARTBEATS_PER_SESSION;
+/// The same response. The next heartbeat comes sooner than after `calm` milliseconds only while
+/// partitions may move.
+fn paced(answer: HeartbeatAnswer, calm: u32) -> HeartbeatAnswer {
     let interval = if answer.is_settled { calm } else { calm.min(answer.heartbeat_interval_ms) };
     HeartbeatAnswer { heartbeat_interval_ms: interval, ..answer }
 }

@@ -7,6 +7,7 @@
 //!   so locks at most `max.poll.records` records.
 //! - Otherwise a member has several leaders. While one leader has a backlog, a leader without
 //!   records responds within milliseconds instead of waiting.
+//! - An idle member moves to a leader whose jobs wait.
 //!
 //! A consumer that joins a share group gets `GROUP_ID_NOT_FOUND`, or `INCONSISTENT_GROUP_PROTOCOL`
 //! with the classic protocol. A share consumer that joins a consumer group gets
