@@ -3,16 +3,20 @@
 #
 #   helm=$(scripts/conda-package.sh kubernetes-helm helm)       ends with 1, and says why, if it cannot be had
 #
-# Uses the program on PATH. Otherwise installs the package into the cache with micromamba, mamba or conda, and links the
-# program into target/programs, which slow-tests.sh puts on PATH.
+# Installs the package into the cache with micromamba, mamba or conda, and links the program into target/programs, which
+# slow-tests.sh puts on PATH. Uses the program on PATH instead if no version is named, or if the installation fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 if [ $# != 2 ]; then echo "usage: $0 PACKAGE[=VERSION] PROGRAM" >&2; exit 2; fi
 package=$1 program=$2
-did_not() { echo "$program: cannot be had: $1" >&2; exit 1; }
+did_not() {
+    command -v "$program" && exit 0
+    echo "$program: cannot be had: $1" >&2
+    exit 1
+}
 
-command -v "$program" && exit 0
+[[ $package != *=* ]] && command -v "$program" && exit 0
 cache=$(scripts/cache-folder.sh)/conda
 folder=$cache/$package
 mkdir -p "$cache" target/programs

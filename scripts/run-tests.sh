@@ -17,9 +17,12 @@ cores=$(nproc 2>/dev/null || sysctl -n hw.ncpu)
 waiting_programs_max=$((cores > 2 ? 2 : 1))
 tests_per_core=2
 [ "${1:-}" != --ignored ] || tests_per_core=1
-export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((tests_per_core * cores))}
-# A shell of macOS allows only 256 open files.
-[ "$(uname)" = Linux ] || ulimit -Sn 10240
+# Each broker in a test has a thread for each core, and macOS allows a process only a few thousand.
+threads=$((tests_per_core * cores))
+export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((threads > 32 ? 32 : threads))}
+# A shell allows only 256 open files on macOS, and 1,024 on Linux. The hard limit of macOS is
+# "unlimited", which its kernel does not honour.
+if [ "$(uname)" = Linux ]; then ulimit -Sn "$(ulimit -Hn)"; else ulimit -Sn 10240; fi
 
 results=$(mktemp -d)
 

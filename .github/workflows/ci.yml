@@ -32,6 +32,11 @@ jobs:
           rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
           rustup toolchain install "$rust" --profile minimal --component clippy,rustfmt
           rustup default "$rust"
+      # With an earlier Go, the lints would leave out `go vet`.
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: examples/go/go.mod
+          cache: false
       - uses: actions/cache@v4
         with:
           path: ~/.cache/thalweg

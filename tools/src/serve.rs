@@ -30,6 +30,7 @@ use rustix::net::sockopt::ipv6_v6only;
 use rustix::net::{AddressFamily, SocketType, socket};
 use rustix::process::getppid;
 use serde::Serialize;
+use thalweg_broker::base::raise_open_files_max;
 use thalweg_broker::cluster::Image;
 use thalweg_broker::config::{
     Address, BrokerConfig, LogFormat, Machine, Sources, TlsMode, is_named_properties,
@@ -46,7 +47,6 @@ use crate::console::Console;
 use crate::logging;
 use crate::schema_registry::RegistryArgs;
 use crate::security::Folder;
-use crate::system::raise_open_files_max;
 
 /// Options of `thalweg serve`. Most stand for a setting of the configuration file.
 #[derive(Debug, Args)]

@@ -55,7 +55,7 @@ pub use queue_progress::{
 };
 pub use read_pool::ReadPool;
 pub use readiness::{ListedReason, Readiness};
-pub use system::set_thread_niceness;
+pub use system::{raise_open_files_max, set_thread_niceness};
 pub use tasks::{TaskFailure, Tasks};
 pub use thalweg_foundation::readable_size;
 pub use time_of_delivery::{TimeOfDelivery, time_of_delivery};

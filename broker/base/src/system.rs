@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use nix::sys::socket::setsockopt;
 use nix::{libc, setsockopt_impl, sockopt_impl};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::time::ClockId;
 use socket2::SockRef;
 
@@ -22,6 +23,9 @@ pub(crate) const MORE_FOLLOWS: libc::c_int = cfg_select! {
     target_os = "linux" => { libc::MSG_MORE | libc::MSG_NOSIGNAL }
     _ => { 0 }
 };
+
+/// Whether `SO_REUSEADDR` lets a socket take one address from a listener on all addresses.
+pub(crate) const REUSE_TAKES_FROM_WILDCARD: bool = !cfg!(target_os = "linux");
 
 /// Limits the bytes that the kernel buffers for a socket before it sends them.
 #[cfg(target_os = "linux")]
@@ -71,4 +75,24 @@ pub fn set_thread_niceness(niceness: i32) -> io::Result<()> {
         return Err(io::ErrorKind::Unsupported.into());
     }
     Ok(rustix::process::setpriority_process(None, niceness)?)
+}
+
+/// The highest soft limit of open files that every release of macOS accepts and honours.
+const OPEN_MAX: u64 = 10_240;
+
+/// Raises the soft limit of open files to the hard one. systemd and others start programs with a
+/// soft limit of 1,024, for programs that cannot handle more.
+pub fn raise_open_files_max() -> rustix::io::Result<()> {
+    let limit = getrlimit(Resource::Nofile);
+    setrlimit(Resource::Nofile, Rlimit { current: open_files_max(limit), ..limit })
+}
+
+/// The soft limit of open files that this process can have. `None` is unlimited.
+fn open_files_max(limit: Rlimit) -> Option<u64> {
+    if cfg!(target_os = "linux") {
+        return limit.maximum;
+    }
+    // The hard limit of macOS is "unlimited", although its kernel has a limit.
+    let wanted = limit.maximum.map_or(OPEN_MAX, |maximum| maximum.min(OPEN_MAX));
+    limit.current.map(|current| current.max(wanted))
 }

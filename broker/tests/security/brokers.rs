@@ -151,6 +151,7 @@ async fn proof_over_tls_fits_one_connection_and_purpose() {
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn connections_of_one_host_do_not_evict_a_broker() {
     let mut cluster = Cluster::start(0);
     let mut config = cluster.config(1);
@@ -190,7 +191,8 @@ async fn until_unfenced(cluster: &Cluster, count: usize) {
 /// The limits are a tenth of the defaults, so that the test needs few descriptors. No connection
 /// reaches its deadline.
 #[tokio::test]
-#[ignore = "slow: opens 5,000 connections"]
+#[cfg_attr(target_os = "linux", ignore = "slow: opens 5,000 connections")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn flood_from_one_host_keeps_out_no_user_and_no_broker() {
     let keys = Keys::new();
     let mut cluster = Cluster::start(0);

@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
 
+use crate::system::polls_end_of;
+
 /// The interval at which a source without input checks whether it was stopped.
 const STOP_CHECK: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
 
@@ -32,14 +34,20 @@ pub(super) struct Source {
     file: File,
     is_stopped: Arc<AtomicBool>,
     is_within_line: bool,
+    /// If not, only a read finds the end, and a stop takes effect after that read.
+    can_poll: bool,
 }
 
 impl Source {
-    pub(super) const fn new(file: File, is_stopped: Arc<AtomicBool>) -> Self {
-        Self { file, is_stopped, is_within_line: false }
+    pub(super) fn new(file: File, is_stopped: Arc<AtomicBool>) -> Self {
+        let can_poll = file.metadata().ok().is_none_or(|metadata| polls_end_of(&metadata));
+        Self { file, is_stopped, is_within_line: false, can_poll }
     }
 
     fn wait_for_input(&self) -> io::Result<bool> {
+        if !self.can_poll {
+            return Ok(true);
+        }
         // A signal interrupts the wait, and not every caller would read again.
         let wait = || poll(&mut [PollFd::new(&self.file, PollFlags::IN)], Some(&STOP_CHECK));
         Ok(retry_on_intr(wait)? > 0)

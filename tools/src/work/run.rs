@@ -21,6 +21,7 @@ use std::time::Duration;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use rustix::process::{Resource, getrlimit};
+use thalweg_broker::base::raise_open_files_max;
 use thalweg_client::{AdminError, Client, ErrorCode, Job, WorkerBuilder};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
@@ -38,7 +39,6 @@ use crate::console::Console;
 use crate::runtime::runtime;
 use crate::schema_registry::RegistryArgs;
 use crate::signals::EndSignals;
-use crate::system::raise_open_files_max;
 
 const TIME_LIMIT_MAX: Duration = Duration::from_hours(30 * 24);
 

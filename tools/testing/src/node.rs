@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::{fmt, panic, thread};
 
+use thalweg_broker::base::raise_open_files_max;
 use thalweg_broker::cluster::Image;
 use thalweg_broker::config::{Address, BrokerConfig};
 use thalweg_broker::{Broker, StartError};
@@ -35,6 +36,9 @@ impl Node {
         mut config: BrokerConfig,
     ) -> Result<(), StartError> {
         assert!(!self.is_running(), "the broker is running");
+        // A few parallel tests would use up a shell's limit. Without a higher limit, they may still
+        // fit.
+        _ = raise_open_files_max();
         if let Some(listener) = config.listeners.first_mut()
             && listener.address == loopback(0)
         {

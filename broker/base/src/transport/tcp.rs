@@ -7,7 +7,7 @@ use std::time::Duration;
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::system::{MORE_FOLLOWS, limit_unacknowledged, limit_unsent};
+use crate::system::{MORE_FOLLOWS, REUSE_TAKES_FROM_WILDCARD, limit_unacknowledged, limit_unsent};
 
 /// Connections that may wait to be accepted. Beyond that the kernel makes clients retry.
 const BACKLOG: i32 = 1024;
@@ -42,6 +42,9 @@ const CUT_PROBES: u32 = 2;
 
 /// Listens on `address`, or on a free port if the port is 0. Must be called within a runtime.
 pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    if REUSE_TAKES_FROM_WILDCARD && has_local_listener(address) {
+        return Err(io::ErrorKind::AddrInUse.into());
+    }
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     // A restarted broker gets its port back although old connections linger in the kernel.
     socket.set_reuse_address(true)?;
@@ -49,6 +52,14 @@ pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     socket.bind(&address.into())?;
     socket.listen(BACKLOG)?;
     TcpListener::from_std(socket.into())
+}
+
+/// Whether a program accepts connections at this address, if it is a loopback address.
+fn has_local_listener(address: SocketAddr) -> bool {
+    const WAIT_MAX: Duration = Duration::from_millis(200);
+    address.ip().is_loopback()
+        && address.port() != 0
+        && std::net::TcpStream::connect_timeout(&address, WAIT_MAX).is_ok()
 }
 
 /// Sets the options of an accepted socket. Nagle's algorithm is off, because responses are written
@@ -108,6 +119,14 @@ mod tests {
             }
         }
         assert!((1..1024 * 1024).contains(&taken), "the kernel took {taken} bytes");
+    }
+
+    #[tokio::test]
+    async fn port_of_another_listener_is_taken() {
+        let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let address = listener.local_addr().unwrap();
+        assert!(has_local_listener(address));
+        assert_eq!(bind(address).unwrap_err().kind(), io::ErrorKind::AddrInUse);
     }
 
     #[test]

@@ -351,7 +351,7 @@ fn first_process_of_a_container_obeys_signals() {
     for (args, codes) in commands.into_iter().zip([[143, 143], [0, 143], [143, 143], [1, 143]]) {
         let command = broker.command(args);
         let mut contained = Command::new("unshare");
-        contained.args(["--user", "--map-root-user", "--pid", "--fork", "--kill-child", "--"]);
+        contained.args(["--pid", "--fork", "--kill-child", "--"]);
         contained.arg(command.get_program()).args(args).env("THALWEG_BROKER", &broker.address);
         contained.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
         let mut contained = contained.spawn().unwrap();

@@ -147,6 +147,7 @@ async fn open_name(found: Option<Vec<SocketAddr>>, port: u16) -> Result<(), Peer
 }
 
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn silent_address_of_a_name_does_not_hide_the_next() {
     let called = start(2);
     let silent = SocketAddr::from(([127, 0, 0, 2], called.address.port()));
