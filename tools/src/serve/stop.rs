@@ -13,6 +13,7 @@ use tokio::time::sleep;
 
 use crate::runtime::Runtime;
 use crate::signals::EndSignals;
+use crate::system::is_adopted_by;
 
 /// The time in which a broker must complete its start after a signal. It may be waiting for other
 /// brokers without end.
@@ -76,12 +77,11 @@ impl Watch {
 
     /// Polls, because Linux sends its signal for a parent's death when the starting *thread* ends,
     /// which is at any time in Java and Go.
-    ///
-    /// A parent that ended before this program began is missed. If that parent was to read the
-    /// announcement from a pipe, the failed write ends the broker.
     async fn parent_ended(&self) {
-        if self.parent.is_none() {
-            pending::<()>().await;
+        let Some(parent) = self.parent else { return pending().await };
+        // The real parent may have ended before this program began.
+        if is_adopted_by(parent) {
+            return;
         }
         while getppid() == self.parent {
             sleep(PARENT_CHECK_INTERVAL).await;

@@ -7,7 +7,7 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::{TempDir, tempdir};
 use thalweg_harness::process::{self, Process};
 use thalweg_harness::raw::Connection;
@@ -150,6 +150,35 @@ fn killed_parent_leaves_no_folder() {
     assert_eq!(entries(&temporary), 1);
     parent.process.kill().unwrap();
     until_blocking("the folder is deleted", || entries(&temporary) == 0);
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn parent_that_ends_at_once_is_noticed() {
+    let temporary = tempdir().unwrap();
+    let files = tempdir().unwrap();
+    // The broker begins only after the end of its shell.
+    let script = r#"(while kill -0 $$ 2>&-; do sleep 0.05; done; exec "$@") >output 2>&1 &"#;
+    let mut shell = program(Path::new("setsid"));
+    shell.args(["sh", "-c", script, "sh"]).arg(built("thalweg")).args(SERVE);
+    let mut shell = shell.current_dir(&files).env("TMPDIR", temporary.path()).spawn().unwrap();
+    let _group = KilledOnDrop(Pid::from_child(&shell));
+    assert!(shell.wait().unwrap().success());
+    let has_started = || fs::metadata(files.path().join("output")).is_ok_and(|it| it.len() > 0);
+    until_blocking("the broker has started and ended", || {
+        has_started() && entries(&temporary) == 0
+    });
+}
+
+/// A process group that a failed test must not leave behind.
+struct KilledOnDrop(Pid);
+
+impl Drop for KilledOnDrop {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            _ = kill_process_group(self.0, Signal::KILL);
+        }
+    }
 }
 
 #[test]
