@@ -6,7 +6,7 @@
 //! retries: that is up to callers.
 //!
 //! Requests above the broker's limit wait in a queue, in the order of their arrival. Their time
-//! counts from when they leave that queue.
+//! counts from when they leave that queue. A request may also have a limit for that wait.
 //!
 //! Invariants: every request gets exactly one outcome, at the latest at its deadline; after a
 //! missed deadline the connection is closed, so that a late response cannot be taken for another
@@ -45,6 +45,8 @@ struct Outgoing {
     api: &'static str,
     started_at: Instant,
     deadline: Instant,
+    /// The time at which the request fails unsent if it still waits for its turn.
+    wait_end: Option<Instant>,
     /// Whether the broker responds. If not, the request is complete when it is written.
     answered: bool,
     answer: oneshot::Sender<Answer>,
@@ -85,18 +87,21 @@ impl Connection {
     /// The request waits for its turn if the broker's limit is reached, so the caller must limit
     /// its own requests. All producers of a client share the connection: if it refused their
     /// requests, those with responses would take every free place, and the others would starve.
+    /// After a wait of `wait_max`, the request fails as busy, and is never sent.
     pub(crate) fn begin(
         &self,
         request: &dyn AnyRequest,
+        wait_max: Duration,
         timeout: Duration,
         answered: bool,
     ) -> Result<Pending, CallError> {
-        self.enqueue(request, timeout, answered, None, None)
+        self.enqueue(request, Some(wait_max), timeout, answered, None, None)
     }
 
     fn enqueue(
         &self,
         request: &dyn AnyRequest,
+        wait_max: Option<Duration>,
         timeout: Duration,
         answered: bool,
         mut watcher: Option<Box<dyn Watcher>>,
@@ -126,6 +131,7 @@ impl Connection {
             api,
             started_at,
             deadline: started_at + timeout + GRACE,
+            wait_end: wait_max.map(|wait_max| started_at + wait_max),
             answered,
             answer: sender,
             watcher,
@@ -151,7 +157,7 @@ impl Connection {
         watcher: Option<Box<dyn Watcher>>,
     ) -> Result<Body, CallError> {
         let permit = self.permits.clone().try_acquire_owned().map_err(|_| self.busy())?;
-        self.enqueue(request, timeout, true, watcher, Some(permit))?.body().await
+        self.enqueue(request, None, timeout, true, watcher, Some(permit))?.body().await
     }
 
     fn busy(&self) -> CallError {

@@ -14,7 +14,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout_at;
 
 use super::Connection;
-use super::io::Task;
+use super::io::{QUEUED_MAX, Task};
 use super::login::log_in;
 use super::opening::{Opening, opening_frame};
 use super::renewal::Renewal;
@@ -170,10 +170,6 @@ fn start(
 
 /// More requests in flight would only queue in the broker.
 const REQUESTS_IN_FLIGHT_MAX: usize = 1024;
-
-/// The limit of requests that wait for their turn: enough for 128 busy producers in one client.
-/// Further requests fail as busy.
-const QUEUED_MAX: usize = 4096;
 
 #[cfg(test)]
 mod tests {

@@ -28,6 +28,10 @@ const SLICES_MAX: usize = 64;
 /// Above this number of unsent bytes, no further request is taken from the queue.
 const SEND_QUEUE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
+/// The limit of requests that wait for their turn: enough for 128 busy producers in one client. The
+/// channel to the task holds as many again, and further requests fail as busy.
+pub(super) const QUEUED_MAX: usize = 4096;
+
 /// The longest throttling that a broker can demand in one response.
 const THROTTLE_MAX: Duration = Duration::from_secs(30);
 
@@ -66,6 +70,10 @@ pub(super) struct Task {
 struct State {
     address: Arc<str>,
     frames: FrameReader,
+    /// The requests that wait for their turn, in order.
+    waiting: VecDeque<Outgoing>,
+    /// No wait ends before this time.
+    first_wait_end: Option<Instant>,
     inflight: HashMap<u32, InflightRequest>,
     send_queue: SendQueue,
     /// Whether the broker throttles this client now.
@@ -89,6 +97,8 @@ impl Task {
         let state = State {
             address,
             frames,
+            waiting: VecDeque::new(),
+            first_wait_end: None,
             inflight: HashMap::new(),
             send_queue: SendQueue::default(),
             is_throttled: false,
@@ -112,9 +122,6 @@ impl Task {
         let state = &mut self.state;
         let mut timer = Box::pin(sleep_until(now() + IDLE));
         loop {
-            let takes_more = state.send_queue.bytes < SEND_QUEUE_BYTES_MAX
-                && state.inflight.len() < self.in_flight_max
-                && !state.is_throttled;
             let has_output = !state.send_queue.is_empty() || writer.needs_flush();
             tokio::select! {
                 read = reader.read_buf(state.frames.buffer()) => match read {
@@ -135,8 +142,8 @@ impl Task {
                 request = renewal_request(state.renewal.as_mut()) => {
                     state.send_queue.push(request, OPENING_CORRELATION, true);
                 },
-                next = self.outgoing.recv(), if takes_more => match next {
-                    Some(next) => state.enqueue(next),
+                next = self.outgoing.recv(), if state.waiting.len() < QUEUED_MAX => match next {
+                    Some(next) => state.wait(next),
                     None => return End::Unused,
                 },
                 () = timer.as_mut() => {
@@ -146,6 +153,8 @@ impl Task {
                     state.is_throttled &= now() < state.throttled_until;
                 },
             }
+            state.end_long_waits(self.in_flight_max);
+            state.take_waiting(self.in_flight_max);
             let next = state.next_deadline();
             if next != timer.deadline() && (next < timer.deadline() || timer.is_elapsed()) {
                 timer.as_mut().reset(next);
@@ -186,6 +195,9 @@ impl Task {
         }
         // Unlike `try_recv`, this waits for a request that another thread is adding just now.
         while let Some(outgoing) = self.outgoing.recv().await {
+            self.state.waiting.push_back(outgoing);
+        }
+        for outgoing in self.state.waiting {
             let error = lost(&address, outgoing.api, &reason, false);
             let _ = outgoing.answer.send(Err(error));
         }
@@ -208,6 +220,43 @@ fn renewed_session(header: ResponseHeader) -> Result<LoggedIn, String> {
 }
 
 impl State {
+    fn wait(&mut self, outgoing: Outgoing) {
+        self.first_wait_end = self.first_wait_end.into_iter().chain(outgoing.wait_end).min();
+        self.waiting.push_back(outgoing);
+    }
+
+    /// Fails the requests that have waited too long for their turn.
+    fn end_long_waits(&mut self, in_flight_max: usize) {
+        if self.first_wait_end.take_if(|end| *end <= now()).is_none() {
+            return;
+        }
+        let now = now();
+        for outgoing in std::mem::take(&mut self.waiting) {
+            if outgoing.wait_end.is_some_and(|end| end <= now) {
+                let address = self.address.to_string();
+                let busy = CallError::Busy { address, in_flight: in_flight_max };
+                // The caller may have stopped waiting.
+                let _ = outgoing.answer.send(Err(busy));
+            } else {
+                self.wait(outgoing);
+            }
+        }
+    }
+
+    /// Sends the waiting requests, as far as the limits allow.
+    fn take_waiting(&mut self, in_flight_max: usize) {
+        while self.send_queue.bytes < SEND_QUEUE_BYTES_MAX
+            && self.inflight.len() < in_flight_max
+            && !self.is_throttled
+            && let Some(next) = self.waiting.pop_front()
+        {
+            self.enqueue(next);
+        }
+        if self.waiting.is_empty() {
+            self.first_wait_end = None;
+        }
+    }
+
     fn enqueue(&mut self, outgoing: Outgoing) {
         self.send_queue.push(outgoing.chunks, outgoing.correlation, outgoing.answered);
         // A wait behind other requests, or for the end of throttling, is no fault of the broker.
@@ -304,6 +353,7 @@ impl State {
     /// When to check deadlines again.
     fn next_deadline(&self) -> Instant {
         let deadlines = self.inflight.values().map(|request| request.deadline);
+        let deadlines = deadlines.chain(self.first_wait_end);
         let first = deadlines.chain(self.is_throttled.then_some(self.throttled_until)).min();
         first.unwrap_or_else(|| now() + IDLE)
     }
@@ -381,6 +431,7 @@ impl SendQueue {
 #[cfg(test)]
 mod tests {
     use futures_util::future::join;
+    use tokio::net::{TcpListener, TcpStream};
 
     use super::*;
 
@@ -394,6 +445,7 @@ mod tests {
             api: "Produce",
             started_at: now(),
             deadline: now() + 5 * SECOND,
+            wait_end: None,
             answered: true,
             answer: oneshot::channel().0,
             watcher: None,
@@ -418,6 +470,31 @@ mod tests {
         let deadlines = [1, 3].map(|correlation| state.inflight[&correlation].deadline);
         assert_eq!(deadlines, [started_at + 15 * SECOND; 2]);
         assert_eq!(state.events.stats().throttled_ms, 10_000);
+    }
+
+    /// A broker that throttles, or slowly answers other producers, could hold a request for ever.
+    #[tokio::test]
+    async fn request_that_waits_too_long_fails_unsent() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let socket = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (queue, requests) = mpsc::channel(3);
+        let frames = FrameReader::new(64);
+        let events = ConnectionEvents::default();
+        let task = Task::new(frames, None, "a:1".into(), requests, 1, Arc::default(), events);
+        let send = |correlation, wait_end| {
+            let (answer, outcome) = oneshot::channel();
+            let deadline = now() + 60 * SECOND;
+            let outgoing = Outgoing { deadline, wait_end, answer, ..request(correlation) };
+            assert!(queue.try_send(outgoing).is_ok());
+            outcome
+        };
+        let mut in_flight = send(1, None);
+        let mut unlimited = send(3, None);
+        let limited = send(5, Some(now() + SECOND / 20));
+        tokio::spawn(task.run(Stream::plain(socket)));
+        let error = limited.await.unwrap().err();
+        assert!(matches!(error, Some(CallError::Busy { .. })), "{error:?}");
+        assert!(in_flight.try_recv().is_err() && unlimited.try_recv().is_err(), "both go on");
     }
 
     /// A caller reserves its place in the queue before it adds the request, and the connection may

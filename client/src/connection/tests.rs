@@ -21,7 +21,7 @@ fn connection(version_min: u16, version_max: u16) -> (Connection, TestPeer) {
 /// The negotiated version, and the key partitioning as the client decodes it.
 async fn ask(connection: &Connection, held: &mut TestPeer) -> (u16, KeyPartitioning) {
     let request = MetadataRequest { names: None, ids: Vec::new() };
-    let pending = connection.begin(&request, TIMEOUT, true).unwrap();
+    let pending = connection.begin(&request, TIMEOUT, TIMEOUT, true).unwrap();
     let (_, reply) = held.next::<MetadataRequest>().unwrap();
     let version = reply.version;
     reply.good(&MetadataResponse {
@@ -58,6 +58,6 @@ async fn highest_common_version_is_used() {
 async fn no_common_version_is_an_error() {
     let (connection, _held) = connection(2, 3);
     let request = MetadataRequest { names: None, ids: Vec::new() };
-    let refused = connection.begin(&request, TIMEOUT, true).err();
+    let refused = connection.begin(&request, TIMEOUT, TIMEOUT, true).err();
     assert!(matches!(refused, Some(CallError::Unsupported { .. })), "{refused:?}");
 }

@@ -361,7 +361,9 @@ impl Sender {
             broker.last_request = Some(started_at);
         }
         self.accumulator.counters.sent(sent.batches.len());
-        match connection.begin(&request, timeout, answered) {
+        // By then all batches of the request have failed, so its loss changes no order.
+        let wait_max = self.options.delivery_timeout;
+        match connection.begin(&request, wait_max, timeout, answered) {
             Ok(pending) => {
                 if let Some(broker) = self.brokers.get_mut(address) {
                     broker.sent.push(sent);
