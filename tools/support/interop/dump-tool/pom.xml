@@ -29,6 +29,11 @@
       <artifactId>kafka-streams</artifactId>
       <version>${kafka.version}</version>
     </dependency>
+    <dependency><!-- Connect's sink for files, for `make diagnoses` -->
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>connect-file</artifactId>
+      <version>${kafka.version}</version>
+    </dependency>
     <dependency><!-- so that warnings of Kafka's classes are seen, and count as complaints -->
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
