@@ -6,6 +6,7 @@ set -euo pipefail
 source "$(dirname "$(realpath "$0")")/../dump-tool/kafka.sh"
 
 case ${0##*/} in
+    connect-distributed.sh) class=connect.cli.ConnectDistributed ;;
     connect-mirror-maker.sh) class=connect.mirror.MirrorMaker ;;
     kafka-console-producer.sh) class=tools.ConsoleProducer ;;
     kafka-consumer-groups.sh) class=tools.consumer.group.ConsumerGroupCommand ;;

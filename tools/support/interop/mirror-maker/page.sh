@@ -1,4 +1,4 @@
-# Runs the commands of the steps in the page $page. To be sourced by ../mirror-maker.sh and ../migrate.sh.
+# Runs the commands of the steps in the page $page. To be sourced by ../mirror-maker.sh, ../migrate.sh and ../connect.sh.
 
 # shellcheck shell=bash disable=SC2154 # the variables are those of ../oracle/releases.sh
 
@@ -6,7 +6,7 @@
 prepare_steps() {
     local script
     mkdir "$work/bin" "$work/path"
-    for script in connect-mirror-maker kafka-console-producer kafka-consumer-groups kafka-get-offsets kafka-topics; do
+    for script in connect-{distributed,mirror-maker} kafka-console-producer kafka-consumer-groups kafka-get-offsets kafka-topics; do
         ln -s "$PWD/tools/support/interop/mirror-maker/kafka-script.sh" "$work/bin/$script.sh"
     done
     ln -s "$(realpath "$thalweg")" "$work/path/thalweg"
