@@ -5,12 +5,27 @@
 
 use std::env;
 use std::error::Error;
-use std::io::{self, ErrorKind};
+use std::fmt;
+use std::path::Path;
 use std::time::Duration;
 
 use thalweg_client::{Client, ConsumedRecord, Job, Record, StartAt, Tls};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
+
+type WorkError = Box<dyn Error + Send + Sync>;
+
+/// No further attempt can help. Any other error may pass, so its work is tried again.
+#[derive(Debug)]
+struct InvalidRecord;
+
+impl fmt::Display for InvalidRecord {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("the value is no duration")
+    }
+}
+
+impl Error for InvalidRecord {}
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
@@ -43,29 +58,48 @@ fn connect() -> Result<Client, Box<dyn Error>> {
 async fn billing(client: &Client, mut stop: impl Future + Unpin) -> Result<(), Box<dyn Error>> {
     // The producer is idempotent by default.
     let producer = client.producer().build().await?;
-    let consumer = client.consumer().group("billing").subscribe(["orders"]);
+    // The work on one order must fit into this time.
+    let limit_ms = env::var("MAX_POLL_INTERVAL_MS").map_or(Ok(300_000), |text| text.parse())?;
+    let consumer = client.consumer().group("billing").subscribe(["orders"]).manual_commit();
+    let consumer = consumer.max_poll_interval(Duration::from_millis(limit_ms));
     let mut consumer = consumer.start_at(StartAt::Earliest).build().await?;
     loop {
-        // The next call marks the previous order as done, and the consumer commits every 5 s.
         let order = tokio::select! {
             biased;
             _ = &mut stop => break,
             order = consumer.next() => order,
         };
         let Some(order) = order.transpose()? else { break };
-        bill(&order).await;
         let key = order.key.as_deref().unwrap_or_default();
+        let topic = match bill(&order).await {
+            Ok(()) => "mails",
+            Err(error) if error.is::<InvalidRecord>() => {
+                eprintln!("setting aside {}: {error}", text(Some(key)));
+                "invalid-orders"
+            }
+            Err(error) => {
+                eprintln!("cannot bill {}: {error}", text(Some(key)));
+                // The next call returns the order again, and keeps this consumer in its group.
+                consumer.seek(&order.topic, order.partition, StartAt::Offset(order.offset)).await?;
+                sleep(Duration::from_secs(1)).await;
+                continue;
+            }
+        };
         let value = order.value.as_deref().unwrap_or_default();
-        producer.send(Record::to("mails").key(key).value(value)).await?.await?;
+        producer.send(Record::to(topic).key(key).value(value)).await?.await?;
+        if let Err(error) = consumer.commit_records([&order]).await {
+            eprintln!("this order may be billed again: {error}");
+        }
     }
     consumer.close().await?;
     Ok(producer.close().await?)
 }
 
 /// Stands for your work, which must be safe to repeat.
-async fn bill(order: &ConsumedRecord) {
-    sleep(Duration::from_millis(20)).await;
+async fn bill(order: &ConsumedRecord) -> Result<(), WorkError> {
+    pretend_to_work(order).await?;
     eprintln!("billed {}", text(order.key.as_deref()));
+    Ok(())
 }
 
 async fn mailer(client: &Client, mut stop: impl Future + Unpin) -> Result<(), Box<dyn Error>> {
@@ -91,8 +125,7 @@ async fn work(job: Job) {
     };
     let confirmation = match sent {
         Ok(()) => job.accept(),
-        // No further attempt can help.
-        Err(error) if error.kind() == ErrorKind::InvalidData => job.reject(error),
+        Err(error) if error.is::<InvalidRecord>() => job.reject(error),
         Err(error) => job.release(error),
     };
     if let Err(error) = confirmation.await {
@@ -100,17 +133,23 @@ async fn work(job: Job) {
     }
 }
 
-/// Stands for your work, which must be safe to repeat. Here the value is its duration.
-async fn send(mail: &ConsumedRecord) -> io::Result<()> {
+/// Stands for your work, which must be safe to repeat.
+async fn send(mail: &ConsumedRecord) -> Result<(), WorkError> {
     let key = text(mail.key.as_deref());
-    let value = text(mail.value.as_deref());
     eprintln!("sending {key}");
-    if value == "busy" {
-        return Err(io::Error::other("the mail server is busy"));
-    }
-    let duration = value.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    sleep(duration.ok_or(ErrorKind::InvalidData)?).await;
+    pretend_to_work(mail).await?;
     eprintln!("sent {key}");
+    Ok(())
+}
+
+/// Takes as many seconds as the value says, and fails while the file `outage` exists.
+async fn pretend_to_work(record: &ConsumedRecord) -> Result<(), WorkError> {
+    let seconds = text(record.value.as_deref()).parse().or(Err(InvalidRecord))?;
+    let duration = Duration::try_from_secs_f64(seconds).or(Err(InvalidRecord))?;
+    if Path::new("outage").exists() {
+        return Err("the other service has sent an error page".into());
+    }
+    sleep(duration).await;
     Ok(())
 }
 

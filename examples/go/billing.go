@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log"
+	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,11 +14,17 @@ import (
 
 // billing bills each order, and publishes a mail for it. The producer is idempotent by default.
 func billing(stop context.Context) error {
+	limit, err := time.ParseDuration(cmp.Or(os.Getenv("MAX_POLL_INTERVAL_MS"), "300000") + "ms")
+	if err != nil {
+		return fmt.Errorf("MAX_POLL_INTERVAL_MS: %w", err)
+	}
 	client, err := connect(stop,
 		kgo.ConsumerGroup("billing"),
 		kgo.ConsumeTopics("orders"),
 		kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(),
+		// All work between two polls must fit into this time, so each poll takes only one order.
+		kgo.RebalanceTimeout(limit),
 		kgo.RecordDeliveryTimeout(2*time.Minute),
 	)
 	if err != nil {
@@ -23,31 +32,45 @@ func billing(stop context.Context) error {
 	}
 	defer client.CloseAllowingRebalance()
 
-	// A signal ends the polling, but not the orders that are under way.
-	ctx := context.WithoutCancel(stop)
 	for stop.Err() == nil {
-		orders := poll(stop, client, 100)
-		var mails []*kgo.Record
-		for _, order := range orders {
-			if err := bill(order); err != nil {
-				return fmt.Errorf("cannot bill %s: %w", order.Key, err)
+		for _, order := range poll(stop, client) {
+			// A signal ends the polling, but not the order that is under way.
+			if err := process(context.WithoutCancel(stop), client, order); err != nil {
+				return err
 			}
-			mails = append(mails, &kgo.Record{Topic: "mails", Key: order.Key, Value: order.Value})
-		}
-		if err := client.ProduceSync(ctx, mails...).FirstErr(); err != nil {
-			return fmt.Errorf("cannot publish a mail: %w", err)
-		}
-		if err := client.CommitRecords(ctx, orders...); err != nil {
-			log.Printf("these orders may be billed again: %v", err)
 		}
 		client.AllowRebalance()
 	}
 	return nil
 }
 
+func process(ctx context.Context, client *kgo.Client, order *kgo.Record) error {
+	result := &kgo.Record{Topic: "mails", Key: order.Key, Value: order.Value}
+	if err := bill(order); errors.Is(err, errInvalid) {
+		log.Printf("setting aside %s: %v", order.Key, err)
+		result.Topic = "invalid-orders"
+	} else if err != nil {
+		log.Printf("cannot bill %s: %v", order.Key, err)
+		// The next poll returns the order again, and the group can rebalance in between.
+		position := kgo.EpochOffset{Epoch: -1, Offset: order.Offset}
+		client.SetOffsets(map[string]map[int32]kgo.EpochOffset{order.Topic: {order.Partition: position}})
+		time.Sleep(time.Second)
+		return nil
+	}
+	if err := client.ProduceSync(ctx, result).FirstErr(); err != nil {
+		return fmt.Errorf("cannot publish to %s: %w", result.Topic, err)
+	}
+	if err := client.CommitRecords(ctx, order); err != nil {
+		log.Printf("this order may be billed again: %v", err)
+	}
+	return nil
+}
+
 // bill stands for your work, which must be safe to repeat.
 func bill(order *kgo.Record) error {
-	time.Sleep(20 * time.Millisecond)
+	if err := pretendToWork(order.Value); err != nil {
+		return err
+	}
 	log.Printf("billed %s", order.Key)
 	return nil
 }

@@ -3,15 +3,11 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-// errInvalid marks a job that no further attempt can help.
-var errInvalid = errors.New("invalid mail")
 
 // mailer works on the queue `mailers`, one job at a time.
 func mailer(stop context.Context) error {
@@ -33,7 +29,7 @@ func mailer(stop context.Context) error {
 	defer client.Close()
 
 	for stop.Err() == nil {
-		for _, job := range poll(stop, client, 1) {
+		for _, job := range poll(stop, client) {
 			job.Ack(work(client, job))
 			flush(client)
 		}
@@ -72,17 +68,12 @@ func flush(client *kgo.Client) {
 	}
 }
 
-// send stands for your work, which must be safe to repeat. Here the value is its duration.
+// send stands for your work, which must be safe to repeat.
 func send(job *kgo.Record) error {
 	log.Printf("sending %s", job.Key)
-	if string(job.Value) == "busy" {
-		return errors.New("the mail server is busy")
+	if err := pretendToWork(job.Value); err != nil {
+		return err
 	}
-	duration, err := time.ParseDuration(string(job.Value) + "s")
-	if err != nil {
-		return fmt.Errorf("%w: %w", errInvalid, err)
-	}
-	time.Sleep(duration)
 	log.Printf("sent %s", job.Key)
 	return nil
 }

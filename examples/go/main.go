@@ -13,10 +13,15 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
+
+// errInvalid means that no further attempt can help. Any other error may pass, so its work is
+// tried again.
+var errInvalid = errors.New("invalid record")
 
 func main() {
 	stop, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
@@ -60,11 +65,24 @@ func connect(ctx context.Context, options ...kgo.Opt) (*kgo.Client, error) {
 	return client, client.Ping(ctx)
 }
 
-// poll logs errors, because the client recovers by itself once their cause is gone.
-func poll(stop context.Context, client *kgo.Client, count int) []*kgo.Record {
-	fetches := client.PollRecords(stop, count)
+// poll returns at most one record. It only logs errors, from which the client recovers by itself.
+func poll(stop context.Context, client *kgo.Client) []*kgo.Record {
+	fetches := client.PollRecords(stop, 1)
 	if err := fetches.Err(); err != nil && stop.Err() == nil {
 		log.Printf("cannot poll: %v", err)
 	}
 	return fetches.Records()
+}
+
+// pretendToWork takes `value` seconds, and fails while the file `outage` exists.
+func pretendToWork(value []byte) error {
+	duration, err := time.ParseDuration(string(value) + "s")
+	if err != nil || duration < 0 {
+		return fmt.Errorf("%w: %q is no duration", errInvalid, value)
+	}
+	if _, err := os.Stat("outage"); err == nil {
+		return errors.New("the other service has sent an error page")
+	}
+	time.Sleep(duration)
+	return nil
 }

@@ -2,14 +2,14 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import confluent from "@confluentinc/kafka-javascript";
-import { settings, stop } from "./service.mjs";
+import { InvalidRecord, pretendToWork, settings, stop } from "./service.mjs";
 
 /**
  * Stands for your work, which must be safe to repeat.
  * @param {confluent.KafkaJS.KafkaMessage} order
  */
 async function bill(order) {
-  await sleep(20);
+  await pretendToWork(String(order.value));
   console.log(`billed ${order.key}`);
 }
 
@@ -17,6 +17,8 @@ const stopped = once(stop.signal, "abort");
 const kafka = new confluent.KafkaJS.Kafka(settings);
 const producer = kafka.producer({ "enable.idempotence": true, partitioner: "murmur2_random" });
 const consumer = kafka.consumer({
+  // The work on one order must fit into this time.
+  "max.poll.interval.ms": Number(process.env.MAX_POLL_INTERVAL_MS ?? 300_000),
   kafkaJS: {
     groupId: "billing",
     fromBeginning: true,
@@ -29,13 +31,23 @@ await consumer.connect();
 await producer.connect();
 await consumer.subscribe({ topics: ["orders"] });
 await consumer.run({
-  // The client commits an order only after this function has succeeded.
+  // The client commits an order only after this function has succeeded, and otherwise repeats it.
   eachMessage: async ({ message: order }) => {
+    let topic = "mails";
     try {
       await bill(order);
-      await producer.send({ topic: "mails", messages: [{ key: order.key, value: order.value }] });
     } catch (error) {
-      // Otherwise the client would repeat the order at once, and for ever.
+      if (!(error instanceof InvalidRecord)) {
+        console.warn(`cannot bill ${order.key}: ${error}`);
+        await sleep(1000);
+        throw error;
+      }
+      console.warn(`setting aside ${order.key}: ${error}`);
+      topic = "invalid-orders";
+    }
+    try {
+      await producer.send({ topic, messages: [{ key: order.key, value: order.value }] });
+    } catch (error) {
       process.exitCode = 1;
       stop.abort();
       throw error;

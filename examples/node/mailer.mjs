@@ -1,21 +1,16 @@
 // Works on the queue `mailers` by HTTP, one job at a time.
 import { setTimeout as sleep } from "node:timers/promises";
-import { headers, stop, url } from "./service.mjs";
+import { headers, InvalidRecord, pretendToWork, stop, url } from "./service.mjs";
 
 /** @typedef {{ key: string, value: string, receipt: string, lock_ms: number }} Job */
 
-/** No further attempt can help. */
-class InvalidMail extends Error {}
-
 /**
- * Stands for your work, which must be safe to repeat. Here the value is its duration.
+ * Stands for your work, which must be safe to repeat.
  * @param {Job} job
  */
 async function send({ key, value }) {
   console.log(`sending ${key}`);
-  if (value === "busy") throw new Error("the mail server is busy");
-  if (Number.isNaN(Number(value))) throw new InvalidMail(`${value} is no number`);
-  await sleep(Number(value) * 1000);
+  await pretendToWork(value);
   console.log(`sent ${key}`);
 }
 
@@ -62,7 +57,7 @@ async function work(job) {
     await send(job);
   } catch (error) {
     console.warn(`job ${job.key} has failed: ${error}`);
-    verdict = error instanceof InvalidMail ? "reject" : "release";
+    verdict = error instanceof InvalidRecord ? "reject" : "release";
     query.reason = String(error).slice(0, 500);
   }
   ended.abort();

@@ -1,4 +1,7 @@
-// The connection and the stop signal, which both programs share.
+// What both programs share: the connection, the stop signal, and a stand-in for work.
+import { existsSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+
 const { BROKERS, BROKER_URL, BROKER_USER, BROKER_PASSWORD, BROKER_CA_FILE } = process.env;
 
 export const url = BROKER_URL ?? "http://127.0.0.1:9644";
@@ -22,3 +25,16 @@ if (BROKER_CA_FILE) settings["ssl.ca.location"] = BROKER_CA_FILE;
 export const stop = new AbortController();
 process.once("SIGTERM", () => stop.abort());
 process.once("SIGINT", () => stop.abort());
+
+/** No further attempt can help. Any other error may pass, so its work is tried again. */
+export class InvalidRecord extends Error {}
+
+/**
+ * Takes `value` seconds, and fails while the file `outage` exists.
+ * @param {string} value
+ */
+export async function pretendToWork(value) {
+  if (!/^\d{1,4}(\.\d+)?$/.test(value)) throw new InvalidRecord(`"${value}" is no duration`);
+  if (existsSync("outage")) throw new SyntaxError("the other service has sent an error page");
+  await sleep(Number(value) * 1000);
+}

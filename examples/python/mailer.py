@@ -6,17 +6,15 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from typing import Any
 
 import requests
-from service import CA_FILE, LOGIN, URL, start, stopping
+from service import CA_FILE, LOGIN, URL, InvalidRecord, pretend_to_work, start, stopping
 
 session = requests.Session()
 
 
 def send(key: str, value: str) -> None:
-    """Stands for your work, which must be safe to repeat. Here the value is its duration."""
+    """Stands for your work, which must be safe to repeat."""
     logging.info("sending %s", key)
-    if value == "busy":
-        raise ConnectionError("the mail server is busy")
-    time.sleep(float(value))
+    pretend_to_work(value)
     logging.info("sent %s", key)
 
 
@@ -43,14 +41,14 @@ def call(route: str, **query: str) -> Any:
 
 def work(job: dict[str, Any], executor: ThreadPoolExecutor) -> None:
     receipt = job["receipt"]
-    sending = executor.submit(send, job["key"], job["value"])
+    sending = executor.submit(send, job["key"], job["value"] or "")
     while wait([sending], timeout=job["lock_ms"] / 1000 / 3).not_done:
         if not call("renew", receipt=receipt):
             break
     match sending.exception():
         case None:
             call("accept", receipt=receipt)
-        case ValueError() as error:  # No further attempt can help.
+        case InvalidRecord() as error:
             logging.error("rejecting %s: %r", job["key"], error)
             call("reject", receipt=receipt, reason=repr(error)[:500])
         case error:

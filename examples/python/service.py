@@ -1,9 +1,11 @@
-"""The connection and the stop signal, which both programs share."""
+"""What both programs share: the connection, the stop signal, and a stand-in for work."""
 
 import logging
 import os
+import re
 import signal
 import threading
+import time
 
 BROKERS = os.environ.get("BROKERS", "127.0.0.1:9092")
 URL = os.environ.get("BROKER_URL", "http://127.0.0.1:9644")
@@ -12,6 +14,10 @@ USER = os.environ.get("BROKER_USER")
 LOGIN = (USER, os.environ["BROKER_PASSWORD"]) if USER else None
 
 stopping = threading.Event()
+
+
+class InvalidRecord(Exception):
+    """No further attempt can help. Any other error may pass, so its work is tried again."""
 
 
 def start() -> None:
@@ -29,3 +35,12 @@ def kafka_settings() -> dict[str, str]:
     if CA_FILE:
         settings["ssl.ca.location"] = CA_FILE
     return settings
+
+
+def pretend_to_work(value: str) -> None:
+    """Takes `value` seconds, and fails while the file `outage` exists."""
+    if not re.fullmatch(r"[0-9]{1,4}(\.[0-9]+)?", value):
+        raise InvalidRecord(f"{value!r} is no duration")
+    if os.path.exists("outage"):
+        raise ValueError("the other service has sent an error page")
+    time.sleep(float(value))

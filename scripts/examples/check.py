@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from regions import Error, with_files, with_outputs
-from services import Programs, check_service
+from services import Programs, check_service, check_workers
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = {
@@ -28,7 +28,8 @@ BUILDS = {
     "spring": "mvn -q package -DskipTests",
     "go": "go build",
 }
-LANGUAGES = list(PROGRAMS)
+# `orders` has only tests, which run in the environment of `python`.
+LANGUAGES = [*PROGRAMS, "orders"]
 LOCK_FILES = {"constraints.txt", "go.sum", "package-lock.json"}
 # The first command of a project also downloads or compiles its dependencies.
 SECONDS_MAX = 600
@@ -87,6 +88,9 @@ def prepare(language: str, binary: Path) -> Project:
     env |= {"no_proxy": "127.0.0.1," + env.get("no_proxy", ""), "PYTHONDONTWRITEBYTECODE": "1"}
     if language == "rust":
         return Project(language, binary.parent / "examples", env)
+    if language == "orders":
+        env = prepare("python", binary).env | {"PYTEST_ADDOPTS": "-p no:cacheprovider"}
+        return Project(language, ROOT / "examples/orders", env)
     copy = run(ROOT / "scripts/examples/prepare.sh", language).strip()
     project = Project(language, Path(copy), env)
     if language == "python":
@@ -106,7 +110,9 @@ def run_service(project: Project, binary: Path) -> None:
     if build := BUILDS.get(project.language):
         project.run(build)
     commands = [shlex.split(line) for line in PROGRAMS[project.language]]
-    check_service(project.language, binary, Programs(commands, project.folder, project.env))
+    programs = Programs(commands, project.folder, project.env)
+    check_service(project.language, binary, programs)
+    check_workers(project.language, binary, programs)
 
 
 def check(path: Path, binary: Path | None, write: bool) -> None:
@@ -116,7 +122,8 @@ def check(path: Path, binary: Path | None, write: bool) -> None:
     if binary:
         project = prepare(language, binary.resolve())
         new = with_outputs(new, project.run)
-        run_service(project, binary.resolve())
+        if language in PROGRAMS:
+            run_service(project, binary.resolve())
     if write:
         path.write_text(new, encoding="utf-8")
     elif new != old:

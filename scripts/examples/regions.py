@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 
 REGION = re.compile(r"<!-- generated: (\S+) -->\n(.*?)<!-- /generated -->", re.DOTALL)
 OUTPUT = "output"
-SYNTAX = {"py": "python", "mjs": "js", "rs": "rust", "mod": "text", "txt": "text"}
+SYNTAX = {"py": "python", "mjs": "js", "rs": "rust", "mod": "text", "txt": "text", "avsc": "json"}
 
 
 class Error(Exception):

@@ -1,8 +1,8 @@
 """Runs the service of any language through backlogs, long jobs, signals and outages.
 
 A service bills the records of `orders`, and copies them to `mails`, whose queue it works on. It
-logs `billed KEY`, `sending KEY` and `sent KEY`. A value is the duration of its job in seconds. A
-job with the value `busy` fails, and a job with other text is rejected.
+logs `billed KEY`, `cannot bill KEY`, `sending KEY` and `sent KEY`. A value is the duration of its
+work in seconds, and other text is invalid. All work fails while the file `outage` exists.
 """
 
 import re
@@ -11,18 +11,25 @@ import subprocess
 import tempfile
 import time
 from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+from brokers import SECONDS_MAX, Broker
 from regions import Error
-from secure_broker import SECONDS_MAX, SecureBroker
 
 # A busy machine must not let a lock expire between two renewals.
 LOCK_SECONDS = 6
 ATTEMPTS = 3
-EVENT = re.compile(r"\b(billed|sending|sent) ([a-z]+-\d+)$", re.MULTILINE)
+# librdkafka takes no limit below its session timeout.
+POLL_INTERVAL_SECONDS = 45
+# A share consumer may have to wait ten seconds for a further leader.
+SLOW_JOB_SECONDS = 40
+# The order whose commit has failed, and the order that was begun after it.
+ORDERS_UNDER_WAY_MAX = 2
+INVALID_VALUES = ["nonsense", "-1", ""]
+EVENT = re.compile(r"\b(billed|cannot bill|sending|sent) ([a-z]+-\d+)\b")
 # The JVM reports the signal even after an orderly stop.
 CLEAN_EXITS = {0, 128 + signal.SIGTERM}
 
@@ -52,6 +59,8 @@ def faults(counts: Counts, keys: Collection[str], under_way: Collection[str] = (
             found.append(f"{key} ran {runs} times")
         if counts.sent[key] < published:
             found.append(f"{key} was not sent")
+    if (repeated := sum(counts.billed[key] > 1 for key in keys)) > ORDERS_UNDER_WAY_MAX:
+        found.append(f"{repeated} orders were billed again")
     return found
 
 
@@ -68,16 +77,20 @@ class Service:
     """The running programs of a service."""
 
     def __init__(self, programs: Programs, variables: dict[str, str], folder: Path) -> None:
-        # In a shared log, the lines of two programs could mix.
-        self.logs = [folder / f"program-{number}.log" for number in range(len(programs.commands))]
+        self.logs: list[Path] = []
         self.processes: list[subprocess.Popen[bytes]] = []
+        self.outage = programs.folder / "outage"
         self._programs = programs
-        self._env = programs.env | variables
+        self._env = programs.env | variables | {"QUEUE_LOCK": f"{LOCK_SECONDS}s"}
+        self._folder = folder
 
     def start(self, **variables: str) -> None:
+        """Starts a further instance of each program."""
         env = self._env | variables
-        for command, path in zip(self._programs.commands, self.logs, strict=True):
-            with path.open("ab") as log:
+        for command in self._programs.commands:
+            # In a shared log, the lines of two programs could mix.
+            self.logs.append(self._folder / f"program-{len(self.logs)}.log")
+            with self.logs[-1].open("wb") as log:
                 process = subprocess.Popen(
                     command, cwd=self._programs.folder, env=env, stdout=log, stderr=log
                 )
@@ -96,33 +109,92 @@ class Service:
         return codes
 
     def events(self, kind: str) -> Counter[str]:
-        log = "\n".join(path.read_text("utf-8", errors="replace") for path in self.logs)
-        return Counter(key for event, key in EVENT.findall(log) if event == kind)
+        return sum((events_in(log, kind) for log in self.logs), Counter())
+
+
+def events_in(log: Path, kind: str) -> Counter[str]:
+    text = log.read_text("utf-8", errors="replace")
+    return Counter(key for event, key in EVENT.findall(text) if event == kind)
 
 
 class Trial:
-    def __init__(self, broker: SecureBroker, service: Service) -> None:
+    def __init__(self, broker: Broker, service: Service) -> None:
         self.broker = broker
         self.service = service
         self.orders = 0
+        # The mails that the trial has published itself. They count as billed.
+        self.mails: Counter[str] = Counter()
+
+    def slow_orders_and_a_second_instance(self) -> None:
+        """The first 100 orders together outlast the limit between two polls."""
+        values = ["0.01", "0.01", f"{3.3 * POLL_INTERVAL_SECONDS / 100:.2f}"] * 34
+        keys = self.order("slow", values, "--partition 0")
+        limit = str(POLL_INTERVAL_SECONDS * 1000)
+        self.service.start(MAX_POLL_INTERVAL_MS=limit)
+        self.wait("billing begins", lambda: bool(self.service.events("billed")))
+        self.service.start(MAX_POLL_INTERVAL_MS=limit)
+        self.judge(keys, [f"billed {key}" for key in keys])
+        self.service.send(signal.SIGTERM)
+        self.expect_clean_exit()
 
     def backlog_longer_than_a_lock(self) -> None:
-        keys = self.order("backlog", ["0.25"] * (8 * LOCK_SECONDS))
+        keys = self.mail("backlog", ["0.25"] * (8 * LOCK_SECONDS))
         self.service.start()
-        self.wait("the group exists", lambda: bool(self.service.events("billed")))
         self.judge(keys)
 
     def job_longer_than_a_lock(self) -> None:
-        self.judge(self.order("long", [str(2 * LOCK_SECONDS)] + ["0"] * 10))
+        self.judge(self.mail("long", [str(2 * LOCK_SECONDS)] + ["0"] * 10))
 
-    def failing_jobs(self) -> None:
-        busy, invalid = self.order("failing", ["busy", "nonsense"])
-        runs = self.settle().sending
-        if (runs[busy], runs[invalid]) != (ATTEMPTS, 1):
-            raise Error(f"a failing job ran {runs[busy]} times, and an invalid job {runs[invalid]}")
+    def invalid_orders_and_jobs(self) -> None:
+        orders = self.order("invalid", INVALID_VALUES, "--partition 0")
+        jobs = self.mail("invalidjob", INVALID_VALUES)
+        self.judge(self.order("valid", ["0"], "--partition 0"))
+        self.expect_keys("invalid-orders", orders)
+        self.expect_keys("dlq.mailers", jobs)
+        if (runs := max(self.service.events("sending")[job] for job in jobs)) > 1:
+            raise Error(f"an invalid job ran {runs} times")
+
+    def passing_outage(self) -> None:
         letters = self.broker.run("consume dlq.mailers --format %k")
-        if sorted(letters) != [busy, invalid]:
-            raise Error(f"the dead letters are {letters}; expected {busy} and {invalid}")
+        self.service.outage.touch()
+        [order] = self.order("outage", ["0"])
+        [job] = self.mail("outagejob", ["0"])
+        self.wait("the order fails twice", lambda: self.service.events("cannot bill")[order] > 1)
+        self.wait("the job runs twice", lambda: self.service.events("sending")[job] > 1)
+        self.service.outage.unlink()
+        self.judge([order])
+        self.expect_keys("dlq.mailers", letters)
+        if (runs := self.service.events("sent")[job]) != 1:
+            raise Error(f"{job} was sent {runs} times")
+
+    def outage_that_outlasts_the_attempts(self) -> None:
+        letters = self.broker.run("consume dlq.mailers --format %k")
+        self.broker.run(f"queue alter mailers --attempts {ATTEMPTS}")
+        self.service.outage.touch()
+        [job] = self.mail("failing", ["0"])
+        runs = self.settle().sending[job]
+        self.service.outage.unlink()
+        if runs != ATTEMPTS:
+            raise Error(f"a failing job ran {runs} times; expected {ATTEMPTS}")
+        self.expect_keys("dlq.mailers", [*letters, job])
+
+    def slow_job_among_short_jobs(self) -> None:
+        """Needs three brokers, each of which leads one partition."""
+        for _ in range(3):
+            self.service.start()
+        self.wait("each worker has run a job", self.have_all_workers_run, pause=1)
+        self.judge(list(self.mails))
+        [slow] = self.mail("slowjob", [str(SLOW_JOB_SECONDS)])
+        self.wait(f"{slow} begins", lambda: slow in self.service.events("sending"))
+        short = set(self.mail("short", ["0.01"] * 119))
+        self.wait(f"{slow} ends", lambda: slow in (sent := self.sent()) or short <= sent)
+        if slow in (sent := self.sent()):
+            raise Error(f"{len(short - sent)} short jobs have waited for the slow job")
+        self.judge([slow, *short])
+
+    def have_all_workers_run(self) -> bool:
+        self.mail("warmup", ["0.5"] * 3)
+        return all(events_in(log, "sent") for log in self.service.logs)
 
     def refused_mail(self) -> None:
         self.broker.run("topic alter mails --config max.message.bytes=1")
@@ -166,10 +238,9 @@ class Trial:
 
     def interrupt(self, name: str, fault: Callable[[], None]) -> list[str]:
         """Causes the fault amid a long job and a batch of orders. The job's key comes first."""
-        [job] = self.order(f"{name}job", [str(2 * LOCK_SECONDS)])
+        [job] = self.mail(f"{name}job", [str(2 * LOCK_SECONDS)])
         self.wait(f"{job} begins", lambda: job in self.service.events("sending"))
-        self.wait(f"{job} is committed", lambda: self.committed("billing") == self.orders)
-        orders = set(self.order(name, ["0"] * 150))
+        orders = set(self.order(name, ["0.02"] * 150))
         self.wait("billing begins", lambda: bool(orders & self.service.events("billed").keys()))
         if job in self.service.events("sent") or orders <= self.service.events("billed").keys():
             raise Error("the work has ended before the fault; the machine is too busy")
@@ -183,12 +254,29 @@ class Trial:
         if codes := self.service.exit_codes() - CLEAN_EXITS:
             raise Error(f"after SIGTERM, a program has ended with {min(codes)}")
 
-    def order(self, name: str, values: list[str]) -> list[str]:
-        orders = {f"{name}-{number}": value for number, value in enumerate(values)}
-        lines = "".join(f"{key}:{value}\n" for key, value in orders.items())
-        self.broker.run("produce orders --key-separator :", lines)
-        self.orders += len(orders)
-        return list(orders)
+    def expect_keys(self, topic: str, keys: list[str]) -> None:
+        if (found := sorted(self.broker.run(f"consume {topic} --format %k"))) != sorted(keys):
+            raise Error(f"{topic} has {found}; expected {sorted(keys)}")
+
+    def sent(self) -> set[str]:
+        return set(self.service.events("sent"))
+
+    def order(self, name: str, values: list[str], options: str = "") -> list[str]:
+        keys = self.publish(f"orders {options}", name, values)
+        self.orders += len(keys)
+        return keys
+
+    def mail(self, name: str, values: list[str]) -> list[str]:
+        keys = self.publish("mails", name, values)
+        self.mails.update(keys)
+        return keys
+
+    def publish(self, destination: str, name: str, values: list[str]) -> list[str]:
+        first = self.orders + len(self.mails)
+        records = {f"{name}-{number}": value for number, value in enumerate(values, first)}
+        lines = "".join(f"{key}:{value}\n" for key, value in records.items())
+        self.broker.run(f"produce {destination} --key-separator :", lines)
+        return list(records)
 
     def judge(self, keys: list[str], under_way: Collection[str] = ()) -> None:
         counts = self.settle()
@@ -196,15 +284,17 @@ class Trial:
             raise Error(f"{len(found)} faults: {'; '.join(found[:10])}")
         bills = sum(counts.billed[key] for key in keys)
         runs = sum(counts.sending[key] for key in keys)
-        print(f"  {len(keys)} orders, {bills} bills, {runs} runs of jobs", flush=True)
+        print(f"  {len(keys)} records, {bills} bills, {runs} runs of jobs", flush=True)
 
     def settle(self) -> Counts:
         """Waits until the broker has no unfinished order or job, so that nothing can run again."""
-        self.wait("all orders are committed", lambda: self.committed("billing") == self.orders, 1)
+        if self.orders:
+            self.wait("orders are committed", lambda: self.committed("billing") == self.orders, 1)
         mails = self.broker.run("consume mails --format %k")
         self.wait("all jobs are finished", lambda: self.committed("mailers") == len(mails), 1)
         events = self.service.events
-        return Counts(events("billed"), Counter(mails), events("sending"), events("sent"))
+        billed = events("billed") + self.mails
+        return Counts(billed, Counter(mails), events("sending"), events("sent"))
 
     def committed(self, group: str) -> int:
         lines = self.broker.run(f"group describe {group} --export -")
@@ -222,9 +312,12 @@ class Trial:
 
 
 STEPS = [
+    Trial.slow_orders_and_a_second_instance,
     Trial.backlog_longer_than_a_lock,
     Trial.job_longer_than_a_lock,
-    Trial.failing_jobs,
+    Trial.invalid_orders_and_jobs,
+    Trial.passing_outage,
+    Trial.outage_that_outlasts_the_attempts,
     Trial.refused_mail,
     Trial.sigterm,
     Trial.restart_of_the_broker,
@@ -234,16 +327,18 @@ STEPS = [
 ]
 
 
-def set_up(broker: SecureBroker, folder: Path) -> dict[str, str]:
-    """Does what docs/develop/services.md says, and returns the variables of the service."""
-    broker.run("topic create orders --partitions 3")
-    broker.run("topic create mails --partitions 3")
+def create_topics(broker: Broker) -> None:
+    """Does what docs/develop/services.md says, with shorter times."""
+    broker.run("topic create orders invalid-orders mails --partitions 3")
     broker.run(
-        f"queue create mailers --topic mails --lock {LOCK_SECONDS}s"
-        f" --attempts {ATTEMPTS} --backoff 100ms"
+        f"queue create mailers --topic mails --lock {LOCK_SECONDS}s --attempts 20 --backoff 100ms"
     )
+
+
+def add_user(broker: Broker, folder: Path) -> dict[str, str]:
+    """Returns the variables of the service."""
     broker.run(
-        "user add shop --read orders --write mails --read mails"
+        "user add shop --read orders --write invalid-orders --write mails --read mails"
         " --group billing --group mailers --settings-dir ."
     )
     return {
@@ -254,29 +349,49 @@ def set_up(broker: SecureBroker, folder: Path) -> dict[str, str]:
         "BROKER_CA_FILE": str(broker.ca_file),
         "NODE_EXTRA_CA_CERTS": str(broker.ca_file),
         "SPRING_PROFILES_ACTIVE": "secure",
-        "QUEUE_LOCK": f"{LOCK_SECONDS}s",
     }
 
 
-def run_steps(name: str, trial: Trial) -> None:
-    for step in STEPS:
-        title = step.__name__.replace("_", " ")
-        print(f"{name} service: {title}", flush=True)
-        try:
+def run_steps(name: str, trial: Trial, steps: Sequence[Callable[[Trial], None]]) -> None:
+    service = trial.service
+    try:
+        for step in steps:
+            title = step.__name__.replace("_", " ")
+            print(f"{name} service: {title}", flush=True)
             step(trial)
-        except (Error, subprocess.TimeoutExpired) as error:
-            logs = filter(Path.exists, [trial.broker.log, *trial.service.logs])
-            ends = "".join(f"\n--- {log.name}\n{log.read_text('utf-8')[-3000:]}" for log in logs)
-            raise Error(f"{title}: {error}{ends}") from error
+    except (Error, subprocess.TimeoutExpired) as error:
+        logs = [trial.broker.log, *service.logs[-4:]]
+        ends = "".join(f"\n--- {log.name}\n{log.read_text('utf-8')[-3000:]}" for log in logs)
+        raise Error(f"{title}: {error}{ends}") from error
+    finally:
+        service.send(signal.SIGKILL)
+        service.exit_codes()
+        service.outage.unlink(missing_ok=True)
+
+
+def started(broker: Broker, cleanup: ExitStack) -> Broker:
+    cleanup.callback(broker.stop)
+    broker.start()
+    return broker
 
 
 def check_service(name: str, binary: Path, programs: Programs) -> None:
     with tempfile.TemporaryDirectory() as temporary, ExitStack() as cleanup:
         folder = Path(temporary)
-        broker = SecureBroker(binary, folder)
-        cleanup.callback(broker.stop)
-        broker.start()
-        service = Service(programs, set_up(broker, folder), folder)
-        cleanup.callback(service.exit_codes)
-        cleanup.callback(service.send, signal.SIGKILL)
-        run_steps(name, Trial(broker, service))
+        broker = started(Broker(binary, folder, "--secure"), cleanup)
+        create_topics(broker)
+        service = Service(programs, add_user(broker, folder), folder)
+        run_steps(name, Trial(broker, service), STEPS)
+
+
+def check_workers(name: str, binary: Path, programs: Programs) -> None:
+    """Gives three workers three brokers. The last program of a service has its worker."""
+    with tempfile.TemporaryDirectory() as temporary, ExitStack() as cleanup:
+        folder = Path(temporary)
+        broker = started(Broker(binary, folder), cleanup)
+        for other in ("second", "third"):
+            started(Broker(binary, folder / other, "--join", broker.address), cleanup)
+        create_topics(broker)
+        variables = {"BROKERS": broker.address, "BROKER_URL": f"http://{broker.http_address}"}
+        service = Service(replace(programs, commands=programs.commands[-1:]), variables, folder)
+        run_steps(name, Trial(broker, service), [Trial.slow_job_among_short_jobs])

@@ -30,6 +30,12 @@ class Faults(unittest.TestCase):
         self.assertEqual(check(1, 1, 2, 2, "sending a-1"), [])
         self.assertEqual(check(1, 1, 3, 3, "sending a-1"), ["a-1 ran 3 times"])
 
+    def test_only_few_orders_are_under_way(self) -> None:
+        keys = ["a-1", "a-2", "a-3"]
+        counts = Counts(*(Counter(keys * 2) for _ in range(4)))
+        under_way = [f"billed {key}" for key in keys]
+        self.assertEqual(faults(counts, keys, under_way), ["3 orders were billed again"])
+
 
 if __name__ == "__main__":
     unittest.main()

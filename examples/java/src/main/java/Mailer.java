@@ -1,6 +1,5 @@
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
-import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -75,7 +74,7 @@ final class Mailer {
         try {
             send(job.key(), job.value());
             return AcknowledgeType.ACCEPT;
-        } catch (IllegalArgumentException error) { // No further attempt can help.
+        } catch (Work.InvalidRecord error) {
             log.error("rejecting {}", job.key(), error);
             return AcknowledgeType.REJECT;
         } catch (Exception error) {
@@ -84,13 +83,10 @@ final class Mailer {
         }
     }
 
-    /** Stands for your work, which must be safe to repeat. Here the value is its duration. */
-    private static void send(String key, String value) throws IOException, InterruptedException {
+    /** Stands for your work, which must be safe to repeat. */
+    private static void send(String key, String value) throws Exception {
         log.info("sending {}", key);
-        if ("busy".equals(value)) {
-            throw new IOException("the mail server is busy");
-        }
-        Thread.sleep(Math.round(Double.parseDouble(value) * 1000));
+        Work.pretend(value);
         log.info("sent {}", key);
     }
 }

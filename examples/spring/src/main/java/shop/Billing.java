@@ -10,7 +10,7 @@ import org.springframework.stereotype.Component;
 /** Bills each order, and publishes a mail for it. The producer is idempotent by default. */
 @Component
 class Billing {
-    private static final Logger log = LoggerFactory.getLogger(Billing.class);
+    static final Logger log = LoggerFactory.getLogger(Billing.class);
     private final KafkaTemplate<String, String> kafka;
 
     Billing(KafkaTemplate<String, String> kafka) {
@@ -18,10 +18,21 @@ class Billing {
     }
 
     @KafkaListener(topics = "orders", groupId = "billing")
-    void bill(ConsumerRecord<String, String> order) throws Exception {
-        Thread.sleep(20); // Stands for your work, which must be safe to repeat.
-        log.info("billed {}", order.key());
+    void process(ConsumerRecord<String, String> order) throws Exception {
+        String topic = "mails";
+        try {
+            bill(order);
+        } catch (Work.InvalidRecord error) {
+            log.error("setting aside {}", order.key(), error);
+            topic = "invalid-orders";
+        }
         // Throws if the mail is not stored, so that its order is not committed.
-        kafka.send("mails", order.key(), order.value()).get();
+        kafka.send(topic, order.key(), order.value()).get();
+    }
+
+    /** Stands for your work, which must be safe to repeat. */
+    private void bill(ConsumerRecord<String, String> order) throws Exception {
+        Work.pretend(order.value());
+        log.info("billed {}", order.key());
     }
 }

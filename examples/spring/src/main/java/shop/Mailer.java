@@ -1,6 +1,5 @@
 package shop;
 
-import java.io.IOException;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -12,14 +11,11 @@ import org.springframework.stereotype.Component;
 class Mailer {
     static final Logger log = LoggerFactory.getLogger(Mailer.class);
 
-    /** Stands for your work, which must be safe to repeat. Here the value is its duration. */
+    /** Stands for your work, which must be safe to repeat. */
     @KafkaListener(topics = "mails", groupId = "mailers", containerFactory = "workers")
-    void send(ConsumerRecord<String, String> job) throws IOException, InterruptedException {
+    void send(ConsumerRecord<String, String> job) throws Exception {
         log.info("sending {}", job.key());
-        if ("busy".equals(job.value())) {
-            throw new IOException("the mail server is busy");
-        }
-        Thread.sleep(Math.round(Double.parseDouble(job.value()) * 1000));
+        Work.pretend(job.value());
         log.info("sent {}", job.key());
     }
 }

@@ -2,6 +2,7 @@ package shop;
 
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.Map;
 import org.apache.kafka.clients.consumer.AcknowledgeType;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.springframework.beans.factory.annotation.Value;
@@ -9,7 +10,6 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.event.EventListener;
-import org.springframework.core.NestedExceptionUtils;
 import org.springframework.kafka.config.ShareKafkaListenerContainerFactory;
 import org.springframework.kafka.core.DefaultShareConsumerFactory;
 import org.springframework.kafka.core.KafkaAdmin;
@@ -23,10 +23,14 @@ public class Shop {
         SpringApplication.run(Shop.class, arguments);
     }
 
-    /** Spring's default would skip an order after ten failures. */
+    /** Spring's default would skip an order after ten failures, and after some errors at once. */
     @Bean
     DefaultErrorHandler retryOrders() {
-        return new DefaultErrorHandler(new FixedBackOff(1000, FixedBackOff.UNLIMITED_ATTEMPTS));
+        var handler = new DefaultErrorHandler(new FixedBackOff(1000, FixedBackOff.UNLIMITED_ATTEMPTS));
+        handler.setClassifications(Map.of(), true);
+        handler.setRetryListeners((order, error, attempt) ->
+                Billing.log.warn("cannot bill {}", order.key(), error));
+        return handler;
     }
 
     @Bean
@@ -44,9 +48,8 @@ public class Shop {
         workers.getContainerProperties().setShutdownTimeout(25_000);
         // Spring's default would reject a job at its first failure.
         workers.setShareConsumerRecordRecoverer((job, error) -> {
-            var cause = NestedExceptionUtils.getMostSpecificCause(error);
-            Mailer.log.warn("job {} has failed", job.key(), cause);
-            return cause instanceof IllegalArgumentException
+            Mailer.log.warn("job {} has failed", job.key(), error);
+            return error.getCause() instanceof Work.InvalidRecord
                     ? AcknowledgeType.REJECT
                     : AcknowledgeType.RELEASE;
         });

@@ -1,4 +1,4 @@
-"""A broker with TLS and logins, which keeps its ports and its data through a restart."""
+"""A broker, which keeps its ports and its data through a restart."""
 
 import json
 import os
@@ -12,23 +12,25 @@ from regions import Error
 SECONDS_MAX = 120
 
 
-class SecureBroker:
-    def __init__(self, binary: Path, folder: Path) -> None:
+class Broker:
+    def __init__(self, binary: Path, folder: Path, *options: str) -> None:
+        folder.mkdir(exist_ok=True)
         self.address = "127.0.0.1:0"
         self.http_address = "127.0.0.1:0"
         self.ca_file = folder / "thalweg-security/ca.pem"
         self.log = folder / "broker.log"
         self._binary = binary
         self._folder = folder
+        self._options = options
         self._process: subprocess.Popen[bytes] | None = None
         # `--secure` stores the admin's context, which must not replace a context of the user.
         self._env = {name: value for name, value in os.environ.items() if "THALWEG" not in name}
         self._env |= {"HOME": str(folder), "XDG_CONFIG_HOME": str(folder)}
 
     def start(self) -> None:
-        serve = "serve --secure --quiet --exit-with-parent --output json"
+        serve = "serve --quiet --exit-with-parent --output json"
         options = ["--listen", self.address, "--http", self.http_address]
-        options += ["--set", "storage.free_bytes_min=1MiB"]
+        options += ["--set", "storage.free_bytes_min=1MiB", *self._options]
         with self.log.open("ab") as log:
             self._process = subprocess.Popen(
                 [self._binary, *serve.split(), *options],
@@ -45,6 +47,8 @@ class SecureBroker:
         ready = json.loads(line)
         self.address = ready["listen"][0]
         self.http_address = ready["http"]
+        if "--secure" not in self._options:
+            self._env["THALWEG_BROKER"] = self.address
 
     def stop(self, how: signal.Signals = signal.SIGKILL) -> None:
         if self._process and self._process.returncode is None:
