@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test helm-check cross bench bench-all bench-workloads bench-peers bench-starts bench-scale bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test testcontainers-image testcontainers-test helm-check cross bench bench-all bench-workloads bench-peers bench-starts bench-scale bench-moves bench-tiering bench-migration bench-partitions bench-search bench-registry bench-http bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker connect diagnoses schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -185,6 +185,12 @@ image: ## the container image `thalweg`; needs Docker, Podman or Buildah: make i
 image-test: ## run that image, with kcat as its client; needs Docker or Podman
 	@packaging/image-test.sh
 
+testcontainers-image: image ## the image `thalweg-testcontainers`, for Testcontainers' Kafka modules; pulls Debian's image
+	@packaging/testcontainers-image.sh
+
+testcontainers-test: ## start that image with the modules for Java and Python; needs Docker or Podman, Java, Maven and Python
+	@packaging/testcontainers-test.sh
+
 helm-check: ## repair, roll back and uninstall the Helm chart with a real API server, then run its pods; needs root and micromamba
 	@$(BUILD)
 	@scripts/helm-check.sh
@@ -272,6 +278,12 @@ migrate: ## thalweg migrate moves topics, groups and Kafka Streams from Kafka 2.
 
 mirror-maker: ## MirrorMaker 2 moves topics with unusual settings from Kafka 3.9 and 4.3 to a broker of ours; needs Java and Maven
 	@tools/support/interop/mirror-maker.sh
+
+connect: ## the manual's page on Connect, with a real PostgreSQL and Debezium; needs Java, Maven and PostgreSQL
+	@tools/support/interop/connect.sh
+
+diagnoses: ## eleven real programs under Prometheus: no healthy one is called sick, and four faults alert; needs Java, Maven, Node, Python and an hour; RECORD=1 only records them
+	@tools/support/interop/diagnoses.sh $(if $(RECORD),--record)
 
 schema-registry: ## four clients with our schema registry, validation through kills, an import from Apicurio, and the oracles; needs Java, Maven, Python, Node and Go; STEPS=clients selects one
 	@$(BUILD)
