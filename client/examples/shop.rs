@@ -80,7 +80,7 @@ async fn billing(client: &Client, mut stop: impl Future + Unpin) -> Result<(), B
             Err(error) => {
                 eprintln!("cannot bill {}: {error}", text(Some(key)));
                 // The next call returns the order again, and keeps this consumer in its group.
-                consumer.seek(&order.topic, order.partition, StartAt::Offset(order.offset)).await?;
+                consumer.seek("orders", order.partition, StartAt::Offset(order.offset)).await?;
                 sleep(Duration::from_secs(1)).await;
                 continue;
             }
