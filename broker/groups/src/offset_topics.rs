@@ -58,6 +58,10 @@ impl OffsetTopics {
         }
     }
 
+    pub(crate) fn remembered_name(&self, id: TopicId) -> Option<&str> {
+        self.by_id.get(&id)?.name.as_deref()
+    }
+
     pub(crate) fn remember_names(&mut self, topics: &dyn Topics) {
         for (id, topic) in &mut self.by_id {
             topic.name = last_name(*id, topics);

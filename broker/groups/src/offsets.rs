@@ -301,7 +301,8 @@ impl Commits<'_> {
         self.forget_all(expired);
     }
 
-    /// Deletes the offsets of deleted topics that cannot be restored.
+    /// Deletes the offsets of deleted topics that cannot be restored. A group keeps them while a
+    /// member waits for a topic of that name, so that it begins the next topic at offset 0.
     pub(crate) fn expire_topics(&mut self) {
         if self.context.topics.may_be_incomplete() {
             return;
@@ -311,9 +312,15 @@ impl Commits<'_> {
         if deleted.is_empty() {
             return;
         }
-        let is_gone = |at: &TopicPartition| deleted.contains(&at.topic);
+        let is_gone = |group: &Group, topic: TopicId| {
+            let is_awaited = || {
+                let name = self.groups.table.offset_topics.remembered_name(topic);
+                !group.is_queue() && name.is_some_and(|name| group.is_subscribed_to(name))
+            };
+            deleted.contains(&topic) && !is_awaited()
+        };
         let offsets = self.groups.table.iter().flat_map(|(name, group)| {
-            let gone = group.offsets.keys().copied().filter(is_gone);
+            let gone = group.offsets.keys().copied().filter(move |at| is_gone(group, at.topic));
             gone.map(|at| (Arc::clone(name), at))
         });
         let gone = offsets.collect();

@@ -56,6 +56,11 @@ impl Subscribed {
         self.entries.keys().filter_map(|subscription| subscription.pattern.as_deref()).collect()
     }
 
+    /// Whether a subscription has this name, even if no topic has it.
+    pub(crate) fn has_name(&self, name: &str) -> bool {
+        self.entries.keys().flat_map(|subscription| &subscription.names).any(|it| it == name)
+    }
+
     /// Moves a member from one subscription to another.
     pub(crate) fn replace(
         &mut self,

@@ -4,6 +4,7 @@
 use thalweg_client::{Admin, DeleteTopic, RestoreTopic};
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;
+use thalweg_protocol::kafka::offset_commit::OffsetCommitRequest;
 use thalweg_protocol::kafka::offset_for_leader_epoch::{
     EpochPartition, EpochTopic, OffsetForLeaderEpochRequest,
 };
@@ -15,6 +16,12 @@ use crate::kafka::client::{CLIENT_ID, KafkaClient};
 use crate::kafka::data::batch;
 use crate::kafka::groups::{Member, commit, committed, offset_fetch, start};
 use crate::support::trash::put_into_trash;
+
+fn commit_in_epoch(offset: i64, epoch: LeaderEpoch) -> OffsetCommitRequest {
+    let mut request = commit("g", offset);
+    request.topics[0].partitions[0].committed_leader_epoch = epoch;
+    request
+}
 
 /// The committed offset and its leader epoch.
 async fn position(client: &mut KafkaClient, group: &str) -> (i64, LeaderEpoch) {
@@ -61,9 +68,7 @@ async fn consumer_that_starts_during_a_deletion_gets_its_offset() {
 async fn kept_offset_does_not_count_in_a_namesake() {
     let fixture = start().await;
     let mut client = KafkaClient::connect(&fixture).await;
-    let mut without_epoch = commit("g", 1);
-    without_epoch.topics[0].partitions[0].committed_leader_epoch = LeaderEpoch::UNCHECKED;
-    client.call(8, &without_epoch).await;
+    client.call(8, &commit_in_epoch(1, LeaderEpoch::UNCHECKED)).await;
     put_into_trash(&fixture.client(), "t").await;
     let (offset, epoch) = position(&mut client, "g").await;
     assert_eq!(offset, 1);
@@ -72,7 +77,7 @@ async fn kept_offset_does_not_count_in_a_namesake() {
     assert_eq!(end_of(&mut client, epoch).await, 0);
 
     // With both topics in the trash, the position is that in the older topic.
-    client.call(8, &commit("g", 3)).await;
+    client.call(8, &commit_in_epoch(3, epoch.next())).await;
     put_into_trash(&fixture.client(), "t").await;
     assert_eq!(position(&mut client, "g").await, (offset, epoch));
 }
@@ -91,6 +96,21 @@ async fn group_begins_a_namesake_at_its_first_record() {
         assert_eq!(committed(&mut client, 9, "other").await.0, -1);
         // A running consumer has its position from the first epoch of the deleted topic.
         assert_eq!(end_of(&mut client, LeaderEpoch::FIRST).await, 0);
+    }
+}
+
+#[tokio::test]
+async fn late_commit_of_a_deleted_topic_skips_no_record() {
+    let fixture = start().await;
+    let mut client = KafkaClient::connect(&fixture).await;
+    client.call(8, &commit("g", 5)).await;
+    put_into_trash(&fixture.client(), "t").await;
+    create(&fixture.client(), "t", 2, &[]).await;
+    let new_epoch = client.topic(12, "t").await.partitions[0].leader_epoch;
+    for (epoch, stored) in [(LeaderEpoch::FIRST, 0), (new_epoch, 7), (LeaderEpoch::UNCHECKED, 7)] {
+        let response = client.call(8, &commit_in_epoch(7, epoch)).await;
+        assert_eq!(response.topics[0].partitions[0].error_code, ErrorCode::NONE);
+        assert_eq!(position(&mut client, "g").await.0, stored, "epoch {epoch}");
     }
 }
 

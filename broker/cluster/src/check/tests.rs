@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use thalweg_protocol::{BrokerEpoch, ClusterId, DirectoryId, PartitionIndex, TopicId, TopicName};
+use thalweg_protocol::{
+    BrokerEpoch, ClusterId, DirectoryId, LeaderEpoch, PartitionIndex, TopicId, TopicName,
+};
 
 use super::*;
 use crate::metadata::image::{Configs, Factor, MIN_INSYNC_REPLICAS};
@@ -53,6 +55,7 @@ impl Cluster {
             factor: None,
             created: None,
             trashed: None,
+            first_leader_epoch: LeaderEpoch::FIRST,
         };
         image.replay(&topic.into()).unwrap();
         let mut cluster =
@@ -321,6 +324,7 @@ fn internal_topics_are_named_last() {
         factor: None,
         created: None,
         trashed: None,
+        first_leader_epoch: LeaderEpoch::FIRST,
     };
     cluster.image.replay(&internal.into()).unwrap();
     let problems = cluster.check(None).problems;

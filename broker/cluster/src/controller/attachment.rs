@@ -353,6 +353,7 @@ fn empty_topic(image: &Image, stored: &Topic) -> Result<Record, Refusal> {
         factor: Some(Factor::new(stored.replication_factor(), stored.is_automatic())),
         created: stored.created,
         trashed: stored.trashed.clone(),
+        first_leader_epoch: stored.first_leader_epoch,
     };
     Ok(created.into())
 }

@@ -121,6 +121,7 @@ impl RestoredTopic {
             factor: Some(self.factor),
             created: None,
             trashed: None,
+            first_leader_epoch: LeaderEpoch::FIRST,
         }
         .into()
     }

@@ -58,7 +58,8 @@ pub(crate) fn create(
     let configs = configs::of_new_topic(image, &name, replicas, asked, rules)?;
     mirrors::check_new(image, &name, &configs)?;
     protection::check_complete(&name, &configs, rules)?;
-    let partitions = with_initial_epoch(partitions, image.leader_epoch_min(&name, id), &configs);
+    let first_leader_epoch = image.leader_epoch_min(&name, id);
+    let partitions = with_initial_epoch(partitions, first_leader_epoch, &configs);
     let partitions = with_eligible(partitions, &configs);
     registry_topic::check(image, &name, partitions.len(), &configs)?;
     registry_topic::check_validation(image, &name, &configs, rules)?;
@@ -78,6 +79,7 @@ pub(crate) fn create(
         factor: Some(Factor::new(replicas, is_automatic(asked))),
         created: asked.created,
         trashed: None,
+        first_leader_epoch,
     };
     Ok((vec![record.into()], created))
 }

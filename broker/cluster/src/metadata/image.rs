@@ -354,6 +354,8 @@ pub struct Topic {
     pub created: Option<TimestampMs>,
     /// Set while the topic is deleted, but can still be restored.
     pub trashed: Option<Trashed>,
+    /// Lower leader epochs are those of earlier topics of the same name.
+    pub first_leader_epoch: LeaderEpoch,
 }
 
 impl Topic {

@@ -296,6 +296,8 @@ fields! {
         /// The time of its creation, if that is known.
         pub created: Option<TimestampMs> = since 7 else None,
         pub trashed: Option<Trashed> = since 7 else None,
+        /// Lower leader epochs are those of earlier topics of the same name.
+        pub first_leader_epoch: LeaderEpoch = since 8 else LeaderEpoch::FIRST,
     }
 
     /// A topic was put into the trash, was restored, or has made way for a restored topic.

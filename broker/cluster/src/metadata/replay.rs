@@ -334,6 +334,7 @@ impl Image {
             partitions: record.partitions.clone(),
             created: record.created,
             trashed: record.trashed.clone(),
+            first_leader_epoch: record.first_leader_epoch,
         });
         Ok(())
     }

@@ -131,6 +131,7 @@ fn topic_record(topic: &Arc<Topic>) -> Record {
         factor: topic.factor,
         created: topic.created,
         trashed: topic.trashed.clone(),
+        first_leader_epoch: topic.first_leader_epoch,
     }
     .into()
 }

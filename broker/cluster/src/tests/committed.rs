@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use metrics::Counter;
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
-use thalweg_protocol::{BrokerId, ClusterId, TimestampMs, TopicId, TopicName};
+use thalweg_protocol::{BrokerId, ClusterId, LeaderEpoch, TimestampMs, TopicId, TopicName};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 
@@ -55,6 +55,7 @@ fn topic(number: u8) -> Record {
         factor: None,
         created: None,
         trashed: None,
+        first_leader_epoch: LeaderEpoch::FIRST,
     }
     .into()
 }

@@ -97,6 +97,14 @@ impl Group {
         Some(classic.chain(self.subscribed.topics().keys().copied()).collect())
     }
 
+    /// Whether a member of either protocol is subscribed to this name, even if no topic has it.
+    pub(crate) fn is_subscribed_to(&self, name: &str) -> bool {
+        let protocols = self.classic.newest().flat_map(|(_, stored)| &stored.protocols);
+        let mut classic =
+            protocols.filter_map(|protocol| subscribed_topics(&protocol.subscription));
+        self.subscribed.has_name(name) || classic.any(|names| names.contains(name))
+    }
+
     /// The response to the join of a member of the current generation.
     pub(super) fn joined(&self, id: &Name) -> Joined {
         let Classic { members, .. } = &self.classic;

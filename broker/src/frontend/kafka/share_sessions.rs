@@ -113,7 +113,7 @@ impl SessionHolder {
             Session { holder: self.number, epoch, partitions: BTreeSet::new() }
         });
         session.epoch = epoch.checked_add(1).unwrap_or(1);
-        // Forget first: librdkafka both forgets and adds the partitions of a topic that has returned.
+        // Forget first: librdkafka both forgets and adds the partitions of a restored topic.
         for at in forgotten {
             session.partitions.remove(at);
         }

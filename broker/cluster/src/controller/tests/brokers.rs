@@ -238,6 +238,7 @@ fn version_1() -> Cluster {
         factor: None,
         created: None,
         trashed: None,
+        first_leader_epoch: LeaderEpoch::FIRST,
     };
     let registered = BrokerRegistered {
         broker: id(1),

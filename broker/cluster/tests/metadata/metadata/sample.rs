@@ -121,6 +121,7 @@ pub(crate) fn topic(number: u8, name: &str) -> Record {
         factor: None,
         created: None,
         trashed: None,
+        first_leader_epoch: LeaderEpoch::FIRST,
     }
     .into()
 }
@@ -297,6 +298,7 @@ pub(crate) fn operations_kinds() -> Vec<Vec<Record>> {
         factor: Some(Factor::new(1, true)),
         created: None,
         trashed: None,
+        first_leader_epoch: LeaderEpoch::FIRST,
     };
     let added = PartitionsAdded { topic, partitions: vec![Arc::new(second)] };
     let sick = |sickness| {
@@ -384,6 +386,7 @@ pub(crate) fn upkeep_kinds() -> Vec<Vec<Record>> {
             factor: Some(Factor::new(1, false)),
             created: Some(TimestampMs::new(24)),
             trashed: None,
+            first_leader_epoch: LeaderEpoch::FIRST,
         })
     };
     let trashed = |number, former: &str, expiry| {
@@ -421,10 +424,22 @@ pub(crate) fn sharing_kinds() -> Vec<Vec<Record>> {
         trashed: Some(Trashed { name: name("deleted"), deleted, expiry: None, merge: Some(merge) }),
     };
     let names = vec![(TopicName::new("lost").unwrap(), LeaderEpoch::new(27))];
+    let namesake = TopicCreated {
+        topic: topic_id(0xb3),
+        name: TopicName::new("lost").unwrap(),
+        internal: false,
+        configs: Configs::new(),
+        partitions: vec![partition(0)],
+        factor: Some(Factor::new(1, false)),
+        created: None,
+        trashed: None,
+        first_leader_epoch: LeaderEpoch::new(28),
+    };
     vec![
         vec![MetadataVersionRaised { version: 8 }.into()],
         vec![merging.into()],
         vec![NamesLost { names }.into(), TopicDeleted { topic: topic_id(0xb1) }.into()],
+        vec![namesake.into()],
     ]
 }
 

@@ -1,7 +1,7 @@
 //! The partitions of a group in its description and metrics.
 
 use thalweg_groups::{Answer, CommittedOffset, FetchOffsets, Request};
-use thalweg_protocol::{MemberEpoch, TopicPartition};
+use thalweg_protocol::{MemberEpoch, Offset, TopicPartition};
 
 use super::rules::{Tester, heartbeat, join};
 use super::world::at;
@@ -68,6 +68,35 @@ fn topic_that_replaced_a_deleted_one() {
     };
     assert_eq!(tester.ask(Request::FetchOffsets(fetch)), Ok(Answer::Offsets(Vec::new())));
     assert_eq!(tester.committed(at(replacement, 1)), CommittedOffset::NONE);
+}
+
+/// By default, Kafka's consumers would start at the end, minutes after the creation.
+#[test]
+fn member_that_waits_for_its_topic_begins_at_offset_zero() {
+    let mut tester = Tester::new();
+    let t = tester.topic("t", 1);
+    let epoch = tester.beat(join("a", &["t"])).unwrap().epoch.get();
+    tester.commit("a", epoch, at(t, 0), 5).unwrap();
+    tester.world.delete("t");
+    tester.look();
+    for _ in 0..3 {
+        tester.clean();
+        tester.beat(join("a", &["t"])).unwrap();
+        tester.now += 30_000;
+    }
+    let partition = at(tester.topic("t", 1), 0);
+    tester.look();
+    let fetch = FetchOffsets {
+        group: "g".to_owned(),
+        member: String::new(),
+        epoch: MemberEpoch::NONE,
+        partitions: Some(vec![partition]),
+        requires_stable: false,
+        follows_names: true,
+    };
+    let first = CommittedOffset { offset: Offset::ZERO, ..CommittedOffset::NONE };
+    let expected = Answer::Offsets(vec![(partition, Ok(first))]);
+    assert_eq!(tester.ask(Request::FetchOffsets(fetch)), Ok(expected));
 }
 
 /// The offsets of a deleted topic remain for a while, in case the broker's metadata is outdated.

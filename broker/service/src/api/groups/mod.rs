@@ -11,6 +11,7 @@ mod find;
 mod heartbeat;
 mod offsets;
 mod size;
+mod stale_commits;
 
 pub use administration::{Delete, Describe, List};
 pub(super) use ask::{ask, check_distinct, for_each, led_shards, refused, with_user};
@@ -20,3 +21,4 @@ pub use find::{CoordinatorAt, Find};
 pub use heartbeat::{PacedHeartbeat, QueueHeartbeat};
 pub(super) use offsets::done;
 pub use offsets::{EachPartition, FetchAllOffsets};
+pub(super) use stale_commits::correct_stale_offsets;

@@ -7,6 +7,7 @@ use thalweg_protocol::{Offset, TopicPartition};
 use super::ask::{ask, check_distinct, for_each, led_shards, refused};
 use super::audit::{OffsetChange, audit_offsets};
 use super::size::{OffsetsSize, check_repetitions};
+use super::stale_commits::correct_stale_offsets;
 use crate::api::{
     Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict, View, Wait,
 };
@@ -29,7 +30,11 @@ impl Call for Commit {
         Ok(guard.partitions(Operation::Read, &mut self.items, |item| item.partition, |each| each))
     }
 
-    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+    fn begin(
+        mut self,
+        Checked { services, context, .. }: Checked<Self>,
+    ) -> Started<Self::Response> {
+        correct_stale_offsets(&services, &mut self);
         let start = |commit| ask(&services, coordinator::Request::Commit(commit), &context, done);
         if !self.member.is_empty() {
             return start(self);

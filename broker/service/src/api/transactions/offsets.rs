@@ -3,7 +3,7 @@
 
 use thalweg_protocol::{ProducerPair, TransactionNumber};
 
-use crate::api::groups::{EachPartition, ask, done};
+use crate::api::groups::{EachPartition, ask, correct_stale_offsets, done};
 use crate::api::{Call, Checked, Context, Guard, Operation, Resource, Services, Started, Verdict};
 use crate::coordinator::{Commit, CoordinatorError, Request, TransactionalCommit};
 
@@ -34,7 +34,8 @@ impl Call for CommitOffsets {
                 Ok(permit) => permit,
                 Err(error) => return Started::Ready(Err(error.into())),
             };
-            let commit = self.commit;
+            let mut commit = self.commit;
+            correct_stale_offsets(&services, &mut commit);
             let pair = self.pair;
             let connection = context.connection;
             let commit = TransactionalCommit { commit, pair, permit, connection };
