@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the producers, groups and share consumers of Java, librdkafka and franz-go while their topics are deleted and restored.
-# Kafka never brings the id of a topic back, so no client is written for that.
+# Runs the producers, groups and share consumers of Java, librdkafka and franz-go while their topics are deleted, restored
+# and created again. Kafka never brings the id of a topic back, so no client is written for that.
 #
 #   tools/support/interop/trash.sh                                 all clients and cases; takes about ten minutes
 #   CLIENTS='java franz-go' CASES=at-once tools/support/interop/trash.sh
@@ -26,9 +26,23 @@ installed=$PWD/target/kafka-clients
 commands=()
 
 end() {
-    stop_thalweg
-    cp "$work"/thalweg-?.txt "$results/" 2>/dev/null || true
+    local pid
+    for pid in $(jobs -p); do kill "$pid" 2>/dev/null || true; done
+    wait
     rm -rf "$work"
+}
+
+# run_cluster <value of auto_create_topics>: runs the cases for that setting on three brokers of their own. To be run in a subshell.
+run_cluster() {
+    work=$results/auto-create-$1
+    mkdir "$work"
+    trap 'kill "${trial:-}" 2>/dev/null || true; stop_thalweg' EXIT
+    trap 'exit 130' TERM
+    thalweg_options=(--set groups.offsets_partitions=1 --set "auto_create_topics=$1")
+    start_thalweg 3
+    THALWEG_BROKER=$thalweg_address python3 -Bu "$applications/trial.py" "$thalweg" "$results" "$1" "${commands[@]}" &
+    trial=$!
+    wait "$trial"
 }
 
 # add_client <client>: builds its application, and adds its command to `commands`.
@@ -61,9 +75,12 @@ trap end EXIT
 trap 'exit 130' INT TERM
 for client in "${clients[@]}"; do add_client "$client"; done
 
-# The trial decides when a newer topic takes the name.
-thalweg_options=(--set groups.offsets_partitions=1 --set auto_create_topics=false)
-start_thalweg 3
-THALWEG_BROKER=$thalweg_address python3 -Bu "$applications/trial.py" "$thalweg" "$results" "${commands[@]}" ||
-    fail "the trial has found the faults above"
+(run_cluster true) &
+automatic=$!
+(run_cluster false) &
+explicit=$!
+status=0
+wait "$automatic" || status=1
+wait "$explicit" || status=1
+[ "$status" = 0 ] || fail "the trial has found the faults above"
 echo "trash: passed ($SECONDS s)"

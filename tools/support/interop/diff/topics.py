@@ -70,6 +70,9 @@ def new_topic(script: Script, name: str) -> Struct:
 
 def create(script: Script) -> None:
     topic = script.random.choice(script.topics)
+    if topic.id != Topic.id and not topic.partitions:
+        # Unlike Kafka, Thalweg carries leader epochs and groups over to a topic of the same name.
+        topic.name += "x"
     request = {"topics": [new_topic(script, topic.name)], "validate_only": script.one_in(8)}
     script.call("CreateTopics", request, "validate" if request["validate_only"] else "plain")
     refresh(script, topic)

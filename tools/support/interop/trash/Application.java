@@ -4,18 +4,22 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /** An application of trial.py with Kafka's own clients: Application BROKERS TOPIC SWITCH */
 public class Application {
     private static final Duration POLL = Duration.ofMillis(500);
+    private static final int PARTITIONS = 2;
+    private static final int KEYS = 8;
     private static String brokers;
     private static String topic;
     private static Path consuming;
@@ -24,9 +28,10 @@ public class Application {
         brokers = arguments[0];
         topic = arguments[1];
         consuming = Path.of(arguments[2]);
-        whileConsuming(() -> readInGroup("classic"));
-        whileConsuming(() -> readInGroup("consumer"));
-        whileConsuming(Application::share);
+        whileConsuming("classic", () -> readWithOffsets("classic", "classic"));
+        whileConsuming("consumer", () -> readWithOffsets("consumer", "consumer"));
+        whileConsuming("assigned", () -> readWithOffsets("assigned", "classic"));
+        whileConsuming("share", Application::share);
         produce();
     }
 
@@ -36,7 +41,7 @@ public class Application {
             for (int number = 0; ; number++) {
                 String value = ProcessHandle.current().pid() + "-" + number;
                 try {
-                    producer.send(new ProducerRecord<>(topic, number % 2, null, value), (stored, error) ->
+                    producer.send(new ProducerRecord<>(topic, "key-" + number % KEYS, value), (stored, error) ->
                             report("producer", error == null ? "acknowledged " + value : "error " + error));
                 } catch (KafkaException error) {
                     report("producer", "error " + error);
@@ -46,12 +51,16 @@ public class Application {
         }
     }
 
-    private static void readInGroup(String protocol) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", brokers, "group.id", topic + "-" + protocol,
-                "group.protocol", protocol, "auto.offset.reset", "earliest", "enable.auto.commit", false);
+    private static void readWithOffsets(String role, String protocol) {
+        Map<String, Object> settings = Map.of("bootstrap.servers", brokers, "group.id", topic + "-" + role,
+                "group.protocol", protocol, "enable.auto.commit", false);
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
-            consumer.subscribe(List.of(topic));
-            read(protocol, () -> consumer.poll(POLL), consumer::commitSync);
+            if (role.equals("assigned")) {
+                consumer.assign(IntStream.range(0, PARTITIONS).mapToObj(it -> new TopicPartition(topic, it)).toList());
+            } else {
+                consumer.subscribe(List.of(topic));
+            }
+            read(role, () -> consumer.poll(POLL), consumer::commitSync);
         }
     }
 
@@ -80,10 +89,13 @@ public class Application {
         }
     }
 
-    private static void whileConsuming(Runnable consumer) {
+    private static void whileConsuming(String role, Runnable consumer) {
         new Thread(() -> {
             while (true) {
-                if (Files.exists(consuming)) consumer.run();
+                if (Files.exists(consuming)) {
+                    consumer.run();
+                    report(role, "stopped");
+                }
                 pause();
             }
         }).start();
@@ -95,7 +107,7 @@ public class Application {
 
     private static void pause() {
         try {
-            Thread.sleep(100);
+            Thread.sleep(250);
         } catch (InterruptedException error) {
             throw new IllegalStateException(error);
         }

@@ -15,10 +15,13 @@ from confluent_kafka import (
     Message,
     Producer,
     ShareConsumer,
+    TopicPartition,
 )
 
 BROKERS, TOPIC, SWITCH = sys.argv[1:]
-PAUSE = 0.1
+PARTITIONS = 2
+KEYS = 8
+PAUSE = 0.25
 POLL = 0.5
 
 
@@ -38,20 +41,19 @@ def produce() -> None:
     for number in itertools.count():
         value = f"{os.getpid()}-{number}".encode()
         try:
-            producer.produce(TOPIC, value, partition=number % 2, on_delivery=delivered)
+            producer.produce(TOPIC, value, f"key-{number % KEYS}", on_delivery=delivered)
             producer.poll(0)
         except (KafkaException, SystemError) as error:
             report("producer", f"error {error}")
         time.sleep(PAUSE)
 
 
-def read_in_group(protocol: str) -> None:
+def read_with_offsets(role: str, protocol: str) -> None:
     consumer = Consumer(
         {
             "bootstrap.servers": BROKERS,
-            "group.id": f"{TOPIC}-{protocol}",
+            "group.id": f"{TOPIC}-{role}",
             "group.protocol": protocol,
-            "auto.offset.reset": "earliest",
             "enable.auto.commit": False,
         }
     )
@@ -59,8 +61,11 @@ def read_in_group(protocol: str) -> None:
     def commit() -> Iterable[object]:
         return [partition.error for partition in consumer.commit(asynchronous=False)]
 
-    consumer.subscribe([TOPIC])
-    read(protocol, lambda: consumer.consume(100, POLL), commit)
+    if role == "assigned":
+        consumer.assign([TopicPartition(TOPIC, index) for index in range(PARTITIONS)])
+    else:
+        consumer.subscribe([TOPIC])
+    read(role, lambda: consumer.consume(100, POLL), commit)
     consumer.close()
 
 
@@ -88,17 +93,19 @@ def read(
             time.sleep(PAUSE)
 
 
-def while_consuming(consumer: Callable[[], None]) -> None:
+def while_consuming(role: str, consumer: Callable[[], None]) -> None:
     def run() -> None:
         while True:
             if Path(SWITCH).exists():
                 consumer()
+                report(role, "stopped")
             time.sleep(PAUSE)
 
     threading.Thread(target=run, daemon=True).start()
 
 
-while_consuming(lambda: read_in_group("classic"))
-while_consuming(lambda: read_in_group("consumer"))
-while_consuming(share)
+while_consuming("classic", lambda: read_with_offsets("classic", "classic"))
+while_consuming("consumer", lambda: read_with_offsets("consumer", "consumer"))
+while_consuming("assigned", lambda: read_with_offsets("assigned", "classic"))
+while_consuming("share", share)
 produce()

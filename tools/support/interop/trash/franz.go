@@ -13,14 +13,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const pause = 100 * time.Millisecond
+const (
+	keys  = 8
+	pause = 250 * time.Millisecond
+)
 
 var topic = os.Args[2]
 
 func main() {
-	go whileConsuming(func() { readInGroup("classic") })
-	go whileConsuming(func() { readInGroup("consumer", kgo.ServerSideBalancer()) })
-	go whileConsuming(share)
+	go whileConsuming("classic", func() { readInGroup("classic") })
+	go whileConsuming("consumer", func() { readInGroup("consumer", kgo.ServerSideBalancer()) })
+	go whileConsuming("assigned", readAlone)
+	go whileConsuming("share", share)
 	produce()
 }
 
@@ -35,10 +39,10 @@ func connect(options ...kgo.Opt) *kgo.Client {
 }
 
 func produce() {
-	client := connect(kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	for number := int32(0); ; number++ {
+	client := connect(kgo.AllowAutoTopicCreation())
+	for number := 0; ; number++ {
 		value := fmt.Sprintf("%d-%d", os.Getpid(), number)
-		record := &kgo.Record{Topic: topic, Partition: number % 2, Value: []byte(value)}
+		record := &kgo.Record{Topic: topic, Key: fmt.Appendf(nil, "key-%d", number%keys), Value: []byte(value)}
 		client.Produce(context.Background(), record, func(_ *kgo.Record, err error) {
 			if err != nil {
 				fmt.Println("producer error", err)
@@ -55,6 +59,13 @@ func readInGroup(role string, options ...kgo.Opt) {
 	client := connect(append(options, group, kgo.ConsumeTopics(topic), kgo.DisableAutoCommit())...)
 	defer client.Close()
 	read(role, client, func([]*kgo.Record) error { return client.CommitUncommittedOffsets(context.Background()) })
+}
+
+// Without a group, franz-go keeps no offsets: each start reads all records.
+func readAlone() {
+	client := connect(kgo.ConsumeTopics(topic))
+	defer client.Close()
+	read("assigned", client, nil)
 }
 
 func share() {
@@ -87,7 +98,7 @@ func share() {
 
 func read(role string, client *kgo.Client, commit func([]*kgo.Record) error) {
 	for isConsuming() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*pause)
+		ctx, cancel := context.WithTimeout(context.Background(), 2*pause)
 		fetches := client.PollFetches(ctx)
 		cancel()
 		for _, failure := range fetches.Errors() {
@@ -102,6 +113,9 @@ func read(role string, client *kgo.Client, commit func([]*kgo.Record) error) {
 		for _, record := range records {
 			fmt.Println(role, "read", string(record.Value))
 		}
+		if commit == nil {
+			continue
+		}
 		if err := commit(records); err != nil {
 			fmt.Println(role, "error", err)
 		} else {
@@ -110,10 +124,11 @@ func read(role string, client *kgo.Client, commit func([]*kgo.Record) error) {
 	}
 }
 
-func whileConsuming(consumer func()) {
+func whileConsuming(role string, consumer func()) {
 	for ; ; time.Sleep(pause) {
 		if isConsuming() {
 			consumer()
+			fmt.Println(role, "stopped")
 		}
 	}
 }
