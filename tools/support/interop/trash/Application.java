@@ -15,19 +15,19 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** An application of trial.py with Kafka's own clients: Application BROKERS TOPIC SWITCH */
+/** An application of trial.py with Kafka's own clients: Application BROKERS TOPIC SWITCHES */
 public class Application {
     private static final Duration POLL = Duration.ofMillis(500);
     private static final int PARTITIONS = 2;
     private static final int KEYS = 8;
     private static String brokers;
     private static String topic;
-    private static Path consuming;
+    private static Path switches;
 
     public static void main(String[] arguments) {
         brokers = arguments[0];
         topic = arguments[1];
-        consuming = Path.of(arguments[2]);
+        switches = Path.of(arguments[2]);
         whileConsuming("classic", () -> readWithOffsets("classic", "classic"));
         whileConsuming("consumer", () -> readWithOffsets("consumer", "consumer"));
         whileConsuming("assigned", () -> readWithOffsets("assigned", "classic"));
@@ -75,7 +75,7 @@ public class Application {
     }
 
     private static void read(String role, Supplier<ConsumerRecords<String, String>> poll, Runnable commit) {
-        while (Files.exists(consuming)) {
+        while (Files.exists(switches.resolve(role))) {
             try {
                 var records = poll.get();
                 if (records.isEmpty()) continue;
@@ -92,7 +92,7 @@ public class Application {
     private static void whileConsuming(String role, Runnable consumer) {
         new Thread(() -> {
             while (true) {
-                if (Files.exists(consuming)) {
+                if (Files.exists(switches.resolve(role))) {
                     consumer.run();
                     report(role, "stopped");
                 }

@@ -1,4 +1,4 @@
-"""An application of trial.py with librdkafka: confluent.py BROKERS TOPIC SWITCH"""
+"""An application of trial.py with librdkafka: confluent.py BROKERS TOPIC SWITCHES"""
 
 import itertools
 import os
@@ -18,7 +18,7 @@ from confluent_kafka import (
     TopicPartition,
 )
 
-BROKERS, TOPIC, SWITCH = sys.argv[1:]
+BROKERS, TOPIC, SWITCHES = sys.argv[1:]
 PARTITIONS = 2
 KEYS = 8
 PAUSE = 0.25
@@ -79,7 +79,7 @@ def read(
     role: str, poll: Callable[[], Iterable[Message]], commit: Callable[[], Iterable[object]]
 ) -> None:
     """`commit` returns the error of each partition, or None for a success."""
-    while Path(SWITCH).exists():
+    while Path(SWITCHES, role).exists():
         try:
             records = list(poll())
             for record in records:
@@ -96,7 +96,7 @@ def read(
 def while_consuming(role: str, consumer: Callable[[], None]) -> None:
     def run() -> None:
         while True:
-            if Path(SWITCH).exists():
+            if Path(SWITCHES, role).exists():
                 consumer()
                 report(role, "stopped")
             time.sleep(PAUSE)

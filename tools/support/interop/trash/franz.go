@@ -1,4 +1,4 @@
-// An application of trial.py with franz-go: franz BROKERS TOPIC SWITCH
+// An application of trial.py with franz-go: franz BROKERS TOPIC SWITCHES
 package main
 
 import (
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -97,7 +98,7 @@ func share() {
 }
 
 func read(role string, client *kgo.Client, commit func([]*kgo.Record) error) {
-	for isConsuming() {
+	for isConsuming(role) {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*pause)
 		fetches := client.PollFetches(ctx)
 		cancel()
@@ -126,14 +127,14 @@ func read(role string, client *kgo.Client, commit func([]*kgo.Record) error) {
 
 func whileConsuming(role string, consumer func()) {
 	for ; ; time.Sleep(pause) {
-		if isConsuming() {
+		if isConsuming(role) {
 			consumer()
 			fmt.Println(role, "stopped")
 		}
 	}
 }
 
-func isConsuming() bool {
-	_, err := os.Stat(os.Args[3])
+func isConsuming(role string) bool {
+	_, err := os.Stat(filepath.Join(os.Args[3], role))
 	return err == nil
 }

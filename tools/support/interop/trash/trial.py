@@ -2,9 +2,10 @@
 
 Each case has an application of each client, and all run side by side. An application has a topic
 of its own with two partitions, whose leader epochs are raised before the deletion. It runs an
-idempotent producer with eight keys, and four consumers while the file SWITCH exists: a member of
-each protocol, a consumer that assigns its partitions itself, and a share consumer. They keep the
-default of `auto.offset.reset`. The application prints these lines:
+idempotent producer with eight keys, and four consumers: a member of each protocol, a consumer that
+assigns its partitions itself, and a share consumer. Each consumer keeps the default of
+`auto.offset.reset`, and runs while the folder SWITCHES has a file with the name of its role. The
+application prints these lines:
 
     producer acknowledged VALUE
     ROLE read VALUE
@@ -108,7 +109,7 @@ class Application:
         self.case = case
         self.topic = f"{case}-{client}"
         self.command = shlex.split(command)
-        self.switch = FOLDER / f"{self.topic}.switch"
+        self.switches = FOLDER / f"{self.topic}-switches"
         self.events = FOLDER / f"{self.topic}.txt"
         self.expected_restarts = RESTARTS.get((case, client), [])
         self.process: subprocess.Popen[bytes] | None = None
@@ -149,12 +150,13 @@ class Application:
         for role in "classic", "consumer", "assigned":
             group = f"{self.topic}-{role}"
             thalweg("group", "reset", group, "--topic", self.topic, "--to-earliest", "--execute")
-        self.switch.touch()
+        self.switches.mkdir()
+        self.start_consumers()
         self.start()
         require("all roles work", lambda: not self.stalled_roles())
 
     def start(self) -> None:
-        command = [*self.command, os.environ["THALWEG_BROKER"], self.topic, str(self.switch)]
+        command = [*self.command, os.environ["THALWEG_BROKER"], self.topic, str(self.switches)]
         with self.events.open("a") as events, self.events.with_suffix(".log").open("a") as log:
             self.process = subprocess.Popen(command, stdout=events, stderr=log)
 
@@ -181,12 +183,17 @@ class Application:
             return ["producer"]
         return [role for role in CONSUMERS if not has_all_keys(values(lines, role, "read") & new)]
 
-    def stop_consumers(self) -> None:
+    def start_consumers(self) -> None:
+        for role in CONSUMERS:
+            (self.switches / role).touch()
+
+    def stop_consumers(self, roles: list[str]) -> None:
         self.note("stop")
-        self.switch.unlink()
+        for role in roles:
+            (self.switches / role).unlink()
 
         def have_stopped() -> bool:
-            return all(values(self.lines()[self.mark :], role, "stopped") for role in CONSUMERS)
+            return all(values(self.lines()[self.mark :], role, "stopped") for role in roles)
 
         require("the consumers have stopped", have_stopped)
 
@@ -199,14 +206,16 @@ class Application:
         restore = ["trash", "restore", self.topic, *options]
         first = attempt(*restore)
         if first.returncode != 0:
-            if not options or "stop" not in first.stderr:
+            if not options or "stop" not in first.stderr.lower():
                 raise TrialError(f"the restore has failed: {first.stderr}")
-            self.say("the restore waits for the consumers to stop")
-            self.stop_consumers()
+            # A merge moves the members of groups.
+            roles = ["assigned"] if "--merge" in options else CONSUMERS
+            self.say(f"the restore waits for the stop of {', '.join(roles)}")
+            self.stop_consumers(roles)
             # A broker may notice the end of a connection a moment later.
             if not wait_until(lambda: attempt(*restore).returncode == 0, 60):
                 thalweg(*restore)
-            self.switch.touch()
+            self.start_consumers()
         self.note("restore")
 
     def go_on(self) -> None:
@@ -285,10 +294,10 @@ def at_once(application: Application) -> None:
 
 def restarted(application: Application) -> None:
     # The records of these seconds wait for the consumers.
-    application.stop_consumers()
+    application.stop_consumers(CONSUMERS)
     time.sleep(5)
     application.delete()
-    application.switch.touch()
+    application.start_consumers()
     time.sleep(ABSENCE_SECONDS)
     application.restore()
 
@@ -334,7 +343,7 @@ def merged(application: Application) -> None:
     require("a client has created the topic", lambda: attempt(*exists).returncode == 0)
     application.note("creation")
     application.go_on()
-    application.restore("--merge", "--yes")
+    application.restore("--merge")
 
 
 CASES = {
