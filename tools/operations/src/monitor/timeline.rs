@@ -7,6 +7,10 @@ use super::state::Monitor;
 
 const SPAN_MS: i64 = 30 * 60 * 1_000;
 
+/// The time for which a metric is kept while the samples lack it. When a broker fails, its groups
+/// can be missing without an error until other brokers have taken them over.
+const MISSING_MS_MAX: i64 = 60_000;
+
 /// Stands for a value that is not known. An `Option` would double the memory.
 const UNKNOWN: i64 = i64::MIN;
 
@@ -73,6 +77,8 @@ impl Series {
 pub struct Timeline {
     times_ms: VecDeque<i64>,
     values: BTreeMap<Metric, VecDeque<i64>>,
+    /// The time of the first sample that has lacked the metric without a known reason.
+    missing_since_ms: BTreeMap<Metric, i64>,
 }
 
 impl Timeline {
@@ -87,8 +93,8 @@ impl Timeline {
         self.push(now_ms, current, is_unknown, bytes_max);
     }
 
-    /// Appends one sample. A metric that `current` lacks is dropped, because its topic or group is
-    /// deleted or now forbidden. If it only `is_unknown` for the moment, it stays, with a gap.
+    /// Appends one sample. A metric that `current` lacks gets a gap. Unless it only `is_unknown` for
+    /// the moment, it is dropped after a while, because its topic or group is deleted or forbidden.
     fn push(
         &mut self,
         now_ms: i64,
@@ -101,10 +107,16 @@ impl Timeline {
             *self = Self::default();
         }
         self.times_ms.push_back(now_ms);
+        let missing_before = std::mem::take(&mut self.missing_since_ms);
         self.values.retain(|metric, values| {
             let value = current.remove(metric);
             values.push_back(value.flatten().unwrap_or(UNKNOWN));
-            value.is_some() || is_unknown(metric)
+            if value.is_some() || is_unknown(metric) {
+                return true;
+            }
+            let since_ms = missing_before.get(metric).copied().unwrap_or(now_ms);
+            self.missing_since_ms.insert(metric.clone(), since_ms);
+            now_ms - since_ms <= MISSING_MS_MAX
         });
         let first = |(metric, value): (_, Option<i64>)| (metric, [value.unwrap_or(UNKNOWN)].into());
         self.values.extend(current.into_iter().map(first));
@@ -176,8 +188,20 @@ mod tests {
         push(&mut timeline, 2, &[], usize::MAX);
         push(&mut timeline, 3, &[1, 3], usize::MAX);
         assert_eq!(values(&timeline, 1), [Some(1), None, Some(3)]);
-        assert_eq!(values(&timeline, 2), [None; 3]);
         assert_eq!(values(&timeline, 3), [None, None, Some(3)]);
+        push(&mut timeline, 4 + MISSING_MS_MAX, &[1, 3], usize::MAX);
+        assert_eq!(values(&timeline, 2), [None; 4]);
+    }
+
+    /// When a broker fails, a sample can lack its groups without any error.
+    #[test]
+    fn series_survives_samples_that_lack_it() {
+        let mut timeline = Timeline::default();
+        let late = 10 * MISSING_MS_MAX;
+        push(&mut timeline, 1, &[1, 2], usize::MAX);
+        push(&mut timeline, late, &[1], usize::MAX);
+        push(&mut timeline, late + 1, &[1, 2], usize::MAX);
+        assert_eq!(values(&timeline, 2), [Some(1), None, Some(late + 1)]);
     }
 
     #[test]
