@@ -151,7 +151,7 @@ fuzz-guided: ## decoders under libFuzzer, guided by coverage; needs a C++ compil
 
 metrics-check: ## a real Prometheus over a broker under load, every alert, every query of the dashboard
 	@scripts/debian-package.sh prometheus prometheus promtool
-	$(TEST) --test tools -- --include-ignored --nocapture prometheus::
+	$(TEST) --test tools --test timelines -- --include-ignored --nocapture prometheus:: alerts_fire_in_time
 
 # With THALWEG=FILE, these four take a program that is built.
 browser-test: ## the console's tasks on three brokers, with and without login; needs Chromium and Python

@@ -121,13 +121,13 @@ pub use admin::{
     Admin, AlterCluster, AlterTopic, AlteredAccess, AttachRemote, BatchPosition, BrokerClock,
     BrokerSecurity, BrokerSetting, BrokerStore, ClusterProblem, ClusterProblems, ClusterSurvey,
     CompactionStatus, CopiedOffset, CreatedTopic, DeleteTopic, DeletedTopic, GroupDetails,
-    GroupListing, GroupSetting, HiddenOffsets, InvalidRecords, JobChange, JobList, JobOutcome,
-    JobQuery, JobState, LeaderChoice, LetterRef, LostLocks, MirrorAppend, MirrorEnds, MirrorError,
-    NewQueue, NewTopic, OfflineReplica, PartitionMove, PartitionTiers, PlannedReset, QueueEntries,
-    QueueLimit, QueuePartition, RegistryResponse, RemoteAttachment, RemoteCatalog, RemoteDamage,
-    RemoteStatus, RemoteSweep, RemoteVerification, ReplacedOffsets, ResetTo, RestoreTopic,
-    StableEnd, StoredBatches, StoredCatalog, StoredCatalogs, TopicListing, TransactionListing,
-    TrashedTopic, UnfinishedJob, VoterChoice,
+    GroupListing, GroupProgress, GroupSetting, HiddenOffsets, InvalidRecords, JobChange, JobList,
+    JobOutcome, JobQuery, JobState, LeaderChoice, LetterRef, LostLocks, MirrorAppend, MirrorEnds,
+    MirrorError, NewQueue, NewTopic, OfflineReplica, PartitionMove, PartitionProgress,
+    PartitionTiers, PlannedReset, QueueEntries, QueueLimit, QueuePartition, RegistryResponse,
+    RemoteAttachment, RemoteCatalog, RemoteDamage, RemoteStatus, RemoteSweep, RemoteVerification,
+    ReplacedOffsets, ResetTo, RestoreTopic, StableEnd, StoredBatches, StoredCatalog,
+    StoredCatalogs, TopicListing, TransactionListing, TrashedTopic, UnfinishedJob, VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;

@@ -698,58 +698,20 @@ tests:
   - name: ThalwegGroupStuck is silent
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '500x120'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '0+3x120'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '2x120'
+      - series: 'thalweg_group_stuck_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '0+60x8 0x20'
     alert_rule_test:
-      - eval_time: 90m
-        alertname: ThalwegGroupStuck
-        exp_alerts: []
-
-  - name: ThalwegGroupStuck is silent at the end of its topics
-    interval: 1m
-    input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '0x120'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '7x120'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '2x120'
-    alert_rule_test:
-      - eval_time: 90m
-        alertname: ThalwegGroupStuck
-        exp_alerts: []
-
-  - name: ThalwegGroupStuck is silent without members
-    interval: 1m
-    input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '500x120'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '7x120'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '0x120'
-    alert_rule_test:
-      - eval_time: 90m
+      - eval_time: 10m
         alertname: ThalwegGroupStuck
         exp_alerts: []
 
   - name: ThalwegGroupStuck rings
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '500x120'
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="1"}'
-        values: '7x120'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '0+3x40 120x80'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '2x120'
+      - series: 'thalweg_group_stuck_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '0+60x20'
     alert_rule_test:
-      - eval_time: 90m
+      - eval_time: 11m
         alertname: ThalwegGroupStuck
         exp_alerts:
           - exp_labels:
@@ -758,136 +720,16 @@ tests:
               instance: one
               job: thalweg
             exp_annotations:
-              summary: 'Group mail on one has members and does not get on.'
-              description: '507 records wait, and nothing was committed for 10 minutes.'
-
-  - name: ThalwegGroupStuck is silent behind an open transaction
-    interval: 1m
-    input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '500x30'
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="1"}'
-        values: '0x30'
-      - series: 'thalweg_group_held_records{job="thalweg",instance="one",group="mail"}'
-        values: '500x30'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '7x30'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '2x30'
-    alert_rule_test:
-      - eval_time: 30m
-        alertname: ThalwegGroupStuck
-        exp_alerts: []
-
-  - name: ThalwegGroupStuck rings for a partition without a transaction
-    interval: 1m
-    input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '500x30'
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="1"}'
-        values: '7x30'
-      - series: 'thalweg_group_held_records{job="thalweg",instance="one",group="mail"}'
-        values: '500x30'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '7x30'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '2x30'
-    alert_rule_test:
-      - eval_time: 30m
-        alertname: ThalwegGroupStuck
-        exp_alerts:
-          - exp_labels:
-              severity: page
-              group: mail
-              instance: one
-              job: thalweg
-            exp_annotations:
-              summary: 'Group mail on one has members and does not get on.'
-              description: '507 records wait, and nothing was committed for 10 minutes.'
-
-  - name: ThalwegGroupStuck is silent for a queue without ready records
-    interval: 1m
-    input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '500x30'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '7x30'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '2x30'
-      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
-        values: '0x30'
-    alert_rule_test:
-      - eval_time: 30m
-        alertname: ThalwegGroupStuck
-        exp_alerts: []
-
-  - name: ThalwegGroupStuck is silent for a queue that finishes records
-    interval: 1m
-    input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '500x30'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '7+3x30'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '2x30'
-      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
-        values: '400x30'
-    alert_rule_test:
-      - eval_time: 30m
-        alertname: ThalwegGroupStuck
-        exp_alerts: []
-
-  - name: ThalwegGroupStuck is silent for a queue behind a limit
-    interval: 1m
-    input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '500x30'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '7x30'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '2x30'
-      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
-        values: '0x30'
-      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="waiting"}'
-        values: '500x30'
-      - series: 'thalweg_queue_limited_records{job="thalweg",instance="one",group="mail",limit="entries"}'
-        values: '500x30'
-    alert_rule_test:
-      - eval_time: 30m
-        alertname: ThalwegGroupStuck
-        exp_alerts: []
-
-  - name: ThalwegGroupStuck rings for a queue with ready records
-    interval: 1m
-    input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '500x30'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '7x30'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '2x30'
-      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
-        values: '400x30'
-    alert_rule_test:
-      - eval_time: 30m
-        alertname: ThalwegGroupStuck
-        exp_alerts:
-          - exp_labels:
-              severity: page
-              group: mail
-              instance: one
-              job: thalweg
-            exp_annotations:
-              summary: 'Group mail on one has members and does not get on.'
-              description: '500 records wait, and nothing was committed for 10 minutes.'
+              summary: 'Group mail on one has a reader and does not get on.'
+              description: 'Records have waited for 11m 0s without progress. `thalweg group describe` says where.'
 
   - name: ThalwegGroupLagGrows is silent
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_seconds{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+      - series: 'thalweg_group_lag_max_seconds{job="thalweg",instance="one",group="mail"}'
         values: '0+1x120'
-      - series: 'thalweg_group_lag_seconds{job="thalweg",instance="one",group="mail",topic="orders",partition="1"}'
-        values: '60x120'
+      - series: 'thalweg_group_lag_limit_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '20x120'
     alert_rule_test:
       - eval_time: 90m
         alertname: ThalwegGroupLagGrows
@@ -896,8 +738,10 @@ tests:
   - name: ThalwegGroupLagGrows is silent while a group catches up on years
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_seconds{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+      - series: 'thalweg_group_lag_max_seconds{job="thalweg",instance="one",group="mail"}'
         values: '100000000-3600x120'
+      - series: 'thalweg_group_lag_limit_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '20x120'
     alert_rule_test:
       - eval_time: 90m
         alertname: ThalwegGroupLagGrows
@@ -906,8 +750,10 @@ tests:
   - name: ThalwegGroupLagGrows is silent after the end was reached
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_seconds{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+      - series: 'thalweg_group_lag_max_seconds{job="thalweg",instance="one",group="mail"}'
         values: '0+60x70 0x50'
+      - series: 'thalweg_group_lag_limit_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '20x120'
     alert_rule_test:
       - eval_time: 90m
         alertname: ThalwegGroupLagGrows
@@ -916,10 +762,10 @@ tests:
   - name: ThalwegGroupLagGrows rings
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_seconds{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+      - series: 'thalweg_group_lag_max_seconds{job="thalweg",instance="one",group="mail"}'
         values: '0+30x120'
-      - series: 'thalweg_group_lag_seconds{job="thalweg",instance="one",group="mail",topic="orders",partition="1"}'
-        values: '7000x120'
+      - series: 'thalweg_group_lag_limit_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '20x120'
     alert_rule_test:
       - eval_time: 90m
         alertname: ThalwegGroupLagGrows
@@ -929,16 +775,17 @@ tests:
               group: mail
               instance: one
               job: thalweg
-              topic: orders
             exp_annotations:
-              summary: 'Group mail on one falls further and further behind in orders.'
+              summary: 'Group mail on one falls further and further behind.'
               description: 'Its next record is 45m 0s old.'
 
   - name: ThalwegGroupLagGrows is silent for the delayed records of a queue
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_seconds{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+      - series: 'thalweg_group_lag_max_seconds{job="thalweg",instance="one",group="mail"}'
         values: '0+60x40'
+      - series: 'thalweg_group_lag_limit_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '20x120'
       - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
         values: '0x40'
       - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="delayed"}'
@@ -953,8 +800,10 @@ tests:
   - name: ThalwegGroupLagGrows is silent for a paused queue
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_seconds{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+      - series: 'thalweg_group_lag_max_seconds{job="thalweg",instance="one",group="mail"}'
         values: '0+60x40'
+      - series: 'thalweg_group_lag_limit_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '20x120'
       - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
         values: '0x40'
       - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="waiting"}'
@@ -969,8 +818,10 @@ tests:
   - name: ThalwegGroupLagGrows rings for records behind a key
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_seconds{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+      - series: 'thalweg_group_lag_max_seconds{job="thalweg",instance="one",group="mail"}'
         values: '0+60x40'
+      - series: 'thalweg_group_lag_limit_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '20x120'
       - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
         values: '0x40'
       - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="delayed"}'
@@ -984,11 +835,10 @@ tests:
           - exp_labels:
               severity: ticket
               group: mail
-              topic: orders
               instance: one
               job: thalweg
             exp_annotations:
-              summary: 'Group mail on one falls further and further behind in orders.'
+              summary: 'Group mail on one falls further and further behind.'
               description: 'Its next record is 40m 0s old.'
 
   - name: ThalwegGroupMissedRecords is silent
@@ -1050,42 +900,50 @@ tests:
   - name: ThalwegGroupAbandoned is silent
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '500x120'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '7x120'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '0x120'
+      - series: 'thalweg_group_lag_sum_records{job="thalweg",instance="one",group="mail"}'
+        values: '500x40'
+      - series: 'thalweg_group_abandoned_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '0+60x40'
     alert_rule_test:
-      - eval_time: 90m
+      - eval_time: 40m
         alertname: ThalwegGroupAbandoned
         exp_alerts: []
 
-  - name: ThalwegGroupAbandoned is silent while somebody commits without being a member
+  - name: ThalwegGroupAbandoned is silent with a reader
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '0+10x120'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '0+1x120'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '0x120'
+      - series: 'thalweg_group_lag_sum_records{job="thalweg",instance="one",group="mail"}'
+        values: '0+10x40'
+      - series: 'thalweg_group_abandoned_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '0x40'
     alert_rule_test:
-      - eval_time: 90m
+      - eval_time: 40m
         alertname: ThalwegGroupAbandoned
         exp_alerts: []
 
   - name: ThalwegGroupAbandoned is silent for a queue without ready records
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
+      - series: 'thalweg_group_lag_sum_records{job="thalweg",instance="one",group="mail"}'
         values: '0+10x40'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '7x40'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '0x40'
+      - series: 'thalweg_group_abandoned_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '0+60x40'
       - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="ready"}'
         values: '0x40'
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: ThalwegGroupAbandoned
+        exp_alerts: []
+
+  - name: ThalwegGroupAbandoned is silent during a long job
+    interval: 1m
+    input_series:
+      - series: 'thalweg_group_lag_sum_records{job="thalweg",instance="one",group="mail"}'
+        values: '0+10x40'
+      - series: 'thalweg_group_abandoned_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '0+60x40'
+      - series: 'thalweg_queue_records{job="thalweg",instance="one",group="mail",state="locked"}'
+        values: '1x40'
     alert_rule_test:
       - eval_time: 40m
         alertname: ThalwegGroupAbandoned
@@ -1094,16 +952,12 @@ tests:
   - name: ThalwegGroupAbandoned rings
     interval: 1m
     input_series:
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="0"}'
-        values: '0+10x120'
-      - series: 'thalweg_group_lag_records{job="thalweg",instance="one",group="mail",topic="orders",partition="1"}'
-        values: '7x120'
-      - series: 'thalweg_group_committed_offsets_total{job="thalweg",instance="one",group="mail"}'
-        values: '7x120'
-      - series: 'thalweg_group_members{job="thalweg",instance="one",group="mail"}'
-        values: '0x120'
+      - series: 'thalweg_group_lag_sum_records{job="thalweg",instance="one",group="mail"}'
+        values: '0+10x40'
+      - series: 'thalweg_group_abandoned_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '0+60x40'
     alert_rule_test:
-      - eval_time: 90m
+      - eval_time: 40m
         alertname: ThalwegGroupAbandoned
         exp_alerts:
           - exp_labels:
@@ -1112,7 +966,7 @@ tests:
               instance: one
               job: thalweg
             exp_annotations:
-              summary: 'Group mail on one has no members, and records pile up.'
+              summary: 'Group mail on one has no reader, and records pile up.'
               description: '150 came in 15 minutes.'
 
   - name: ThalwegQueueJobsDie is silent
@@ -1620,7 +1474,7 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'Broker one does not show the lag of all groups.'
-              description: '12 groups and partitions of groups have no series, and no alert.'
+              description: '12 groups and partitions of groups have no series. Only a group without any series has no alerts.'
 
   - name: ThalwegNoController is silent
     interval: 1m

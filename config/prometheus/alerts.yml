@@ -351,33 +351,33 @@ groups:
   - name: thalweg groups
     rules:
       - alert: ThalwegGroupStuck
-        # A queue counts a commit whenever it finishes records. It can be stuck only with records that a worker may get;
-        # records behind a limit or a pause are not ready.
-        expr: '(sum by (job, instance, group) (thalweg_group_lag_records) > 0) and on (job, instance, group) (increase(thalweg_group_committed_offsets_total[10m]) == 0) and on (job, instance, group) (thalweg_group_members > 0) unless on (job, instance, group) (thalweg_group_held_records >= on (job, instance, group) sum by (job, instance, group) (thalweg_group_lag_records)) unless on (job, instance, group) (thalweg_queue_records{state="ready"} == 0)'
-        for: 10m
+        # The broker judges a group by its own commit interval.
+        expr: 'thalweg_group_stuck_seconds > 540'
+        for: 1m
         labels:
           severity: page
         annotations:
-          summary: 'Group {{ $labels.group }} on {{ $labels.instance }} has members and does not get on.'
-          description: '{{ $value }} records wait, and nothing was committed for 10 minutes.'
+          summary: 'Group {{ $labels.group }} on {{ $labels.instance }} has a reader and does not get on.'
+          description: 'Records have waited for {{ $value | humanizeDuration }} without progress. `thalweg group describe` says where.'
 
       - alert: ThalwegGroupLagGrows
         # Delayed and locked records of a queue age by design. Limits and pauses have their own alerts.
-        expr: 'max by (job, instance, group, topic) (thalweg_group_lag_seconds and deriv(thalweg_group_lag_seconds[15m]) > 0.05) > 300 unless on (job, instance, group) (sum by (job, instance, group) (thalweg_queue_records{state=~"ready|waiting"}) == 0) unless on (job, instance, group) (thalweg_queue_limited_records > 0)'
+        expr: '(thalweg_group_lag_max_seconds > 300 > thalweg_group_lag_limit_seconds) and deriv(thalweg_group_lag_max_seconds[15m]) > 0.05 unless min_over_time(thalweg_group_catching_up[2m]) == 1 unless on (job, instance, group) (sum by (job, instance, group) (thalweg_queue_records{state=~"ready|waiting"}) == 0) unless on (job, instance, group) (thalweg_queue_limited_records > 0)'
         for: 15m
         labels:
           severity: ticket
         annotations:
-          summary: 'Group {{ $labels.group }} on {{ $labels.instance }} falls further and further behind in {{ $labels.topic }}.'
+          summary: 'Group {{ $labels.group }} on {{ $labels.instance }} falls further and further behind.'
           description: 'Its next record is {{ $value | humanizeDuration }} old.'
 
       - alert: ThalwegGroupAbandoned
-        expr: '(sum by (job, instance, group) (delta(thalweg_group_lag_records[15m])) > 0) and on (job, instance, group) (increase(thalweg_group_committed_offsets_total[15m]) == 0) and on (job, instance, group) (thalweg_group_members == 0) unless on (job, instance, group) (thalweg_queue_records{state="ready"} == 0)'
+        # A lock that lasts shows a worker with a long job.
+        expr: 'delta(thalweg_group_lag_sum_records[15m]) > 0 and thalweg_group_abandoned_seconds > 300 unless on (job, instance, group) (thalweg_queue_records{state="ready"} == 0 or thalweg_queue_records{state="locked"} > 0)'
         for: 15m
         labels:
           severity: ticket
         annotations:
-          summary: 'Group {{ $labels.group }} on {{ $labels.instance }} has no members, and records pile up.'
+          summary: 'Group {{ $labels.group }} on {{ $labels.instance }} has no reader, and records pile up.'
           description: '{{ $value | humanize }} came in 15 minutes.'
 
       - alert: ThalwegGroupMissedRecords
@@ -421,8 +421,8 @@ groups:
           description: 'No worker will get them. Compare the retention of the topics with the age of the oldest unfinished records.'
 
       - alert: ThalwegQueueJobsWait
-        # A queue that catches up with old records causes no alert. Limits and pauses have their own alerts.
-        expr: 'max by (job, group) (thalweg_queue_oldest_due_seconds) > 900 unless on (job, group) (deriv(thalweg_queue_oldest_due_seconds[10m]) < -0.1) unless on (job, group) (thalweg_queue_limited_records > 0)'
+        # A queue that catches up, or is worked in runs, causes no alert. Limits and pauses have their own alerts.
+        expr: 'max by (job, group) (thalweg_queue_oldest_due_seconds) > 900 unless on (job, group) (thalweg_queue_oldest_due_seconds < thalweg_group_lag_limit_seconds) unless on (job, group) (min_over_time(thalweg_group_catching_up[2m]) == 1) unless on (job, group) (deriv(thalweg_queue_oldest_due_seconds[10m]) < -0.1) unless on (job, group) (thalweg_queue_limited_records > 0)'
         for: 10m
         labels:
           severity: ticket
@@ -520,7 +520,7 @@ groups:
           severity: ticket
         annotations:
           summary: 'Broker {{ $labels.instance }} does not show the lag of all groups.'
-          description: '{{ $value }} groups and partitions of groups have no series, and no alert.'
+          description: '{{ $value }} groups and partitions of groups have no series. Only a group without any series has no alerts.'
 
       - alert: ThalwegUploadsBehind
         expr: 'thalweg_tiering_backlog_seconds > thalweg_tiering_upload_delay_seconds + 900'

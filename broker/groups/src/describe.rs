@@ -21,6 +21,7 @@ use crate::request::{
 };
 use crate::state::Groups;
 use crate::table::GroupTable;
+use crate::watch::GroupReaders;
 
 /// How much a group is used. The liveliest groups sort first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,10 +57,13 @@ pub struct GroupFigures {
     /// The total time for which partitions had no owner.
     pub stall: Duration,
     pub commits: u64,
-    /// The committed offset of each partition that it reads; [`Offset::NONE`] if there is none.
+    pub readers: GroupReaders,
+    /// The time at which a queue last finished a job.
+    pub finish_time: Option<TimestampMs>,
+    /// The committed offset and its time in each partition that it reads; -1 if there is none.
     /// Leaves out former topics, and the copied offsets in mirrors: the group runs at the source,
     /// so its lag here is no reason for an alert.
-    pub offsets: Vec<(TopicPartition, Offset)>,
+    pub offsets: Vec<(TopicPartition, Offset, TimestampMs)>,
     /// For a queue, its progress in each of those partitions.
     pub queue: Option<Vec<SavedProgress>>,
     /// The partitions whose logs may have been replaced since that progress was stored.
@@ -92,7 +96,10 @@ impl GroupTable {
                 !former.contains(&at.topic) && !group.is_at_source(*at, context.topics)
             };
             let read: Partitions = read.iter().filter(is_read_here).collect();
-            let committed = |at| (at, group.committed(at).map_or(Offset::NONE, |it| it.offset));
+            let committed = |at| match group.committed(at) {
+                Some(committed) => (at, committed.offset, committed.commit_time),
+                None => (at, Offset::NONE, TimestampMs::NONE),
+            };
             let progress = || read.iter().filter_map(|at| group.progress(at)).collect();
             GroupFigures {
                 group: Arc::clone(name),
@@ -102,6 +109,8 @@ impl GroupTable {
                 rebalances: group.figures.rebalances,
                 stall: group.figures.stall(context.now),
                 commits: group.figures.commits,
+                readers: group.readers(context.wall),
+                finish_time: group.figures.finish_time,
                 offsets: read.iter().map(committed).collect(),
                 queue: group.is_queue().then(progress),
                 outdated: read.iter().filter(|at| group.is_outdated(*at, context.topics)).collect(),
@@ -126,6 +135,11 @@ impl Groups {
         let described = |(id, member): (&Name, &Member)| describe_member(id, member, context);
         let assignor = group.stored.as_ref().map(|stored| stored.assignor.clone());
         let members = group.members.iter().map(described);
+        let members: Vec<_> = members.chain(group.describe_classic(context)).collect();
+        let subscribed = members.iter().flat_map(|member| &member.subscription.names);
+        let subscribed: BTreeSet<&String> = subscribed.collect();
+        let missing = subscribed.into_iter().filter(|name| context.topics.named(name).is_none());
+        let missing_topics = missing.cloned().collect();
         let mut former = former_topics(group, context.topics);
         former.retain(|topic| context.topics.name_of(*topic).is_some());
         let has_pending = self.pending_offsets.count(name) > 0;
@@ -137,19 +151,45 @@ impl Groups {
             epoch: group.epoch(),
             assignor: assignor.unwrap_or_default(),
             protocol_type: group.classic.protocol_type().to_owned(),
-            members: members.chain(group.describe_classic(context)).collect(),
+            members,
             offsets: group.describe_offsets(context.topics),
             former_topics: former.into_iter().collect(),
             unused_ms: context.expiry_time().map(unused_ms),
             rebalances: group.figures.rebalances,
             stall_ms: u64::try_from(stall_ms).unwrap_or(u64::MAX),
             commits_per_minute,
+            readers: group.readers(context.wall),
+            finish_time: group.figures.finish_time,
+            missing_topics,
+            progress: None,
             hidden_topics: 0,
         })
     }
 }
 
 impl Group {
+    fn readers(&self, wall: TimestampMs) -> GroupReaders {
+        GroupReaders {
+            members: self.member_ids(),
+            epoch: self.epoch(),
+            direct_time: self.direct_time(wall),
+            unused_since: self.unused_since(wall),
+        }
+    }
+
+    /// The last sign of a reader that is no member, if the group has had no member since.
+    fn direct_time(&self, wall: TimestampMs) -> Option<TimestampMs> {
+        let empty_since = self.empty_since(wall)?;
+        if self.is_queue() {
+            return self.figures.work_time.filter(|time| *time > empty_since);
+        }
+        let is_own = |it: &&CommittedOffset| it.leader_epoch != LeaderEpoch::COPIED;
+        let newest = self.offsets.values().filter(is_own).map(|it| it.commit_time).max()?;
+        // The first commit of a group without members also creates the group.
+        let is_after_members = self.epoch() == GroupEpoch::new(0) || newest > empty_since;
+        (is_after_members && !self.figures.was_reset()).then_some(newest)
+    }
+
     /// The partitions that the group reads: those with an offset, an owner or a target member. A
     /// group that has ever had members reads whole topics, so this includes partitions that were
     /// added while it had none. Deleted topics are excluded.

@@ -3,10 +3,14 @@
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
+use thalweg_protocol::TimestampMs;
 
 /// The number of intervals in a minute.
 const INTERVALS: usize = 6;
 const INTERVAL_MS: u128 = 10_000;
+
+/// Up to this number of native commits without a member are taken for a reset and its undoing.
+const RESETS_MAX: u8 = 2;
 
 /// Counters of one group. They restart when its shard is loaded.
 #[derive(Clone, Debug, Default)]
@@ -25,6 +29,12 @@ pub(crate) struct Figures {
     recent: [u64; INTERVALS],
     /// The number of the newest interval.
     interval: u128,
+    /// The number of commits in a row that may have been resets.
+    possible_resets: u8,
+    /// The time at which a queue last finished a job.
+    pub(crate) finish_time: Option<TimestampMs>,
+    /// The time at which a queue last delivered or finished a job.
+    pub(crate) work_time: Option<TimestampMs>,
 }
 
 impl Figures {
@@ -48,6 +58,17 @@ impl Figures {
     pub(crate) fn committed(&mut self, count: u64, now: Monotonic) {
         self.commits += count;
         self.progressed(count, now);
+    }
+
+    /// Notes a request that has committed offsets.
+    pub(crate) const fn note_commit(&mut self, may_be_reset: bool) {
+        self.possible_resets =
+            if may_be_reset { self.possible_resets.saturating_add(1) } else { 0 };
+    }
+
+    /// Whether the last commit is more likely an operator's than a reader's.
+    pub(crate) fn was_reset(&self) -> bool {
+        (1..=RESETS_MAX).contains(&self.possible_resets)
     }
 
     /// Counts commits only for [`Self::commits_per_minute`].

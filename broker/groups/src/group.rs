@@ -162,9 +162,13 @@ impl Group {
 
     /// The time until `wall` without a member and without a commit; `None` if it has members.
     pub(crate) fn unused_ms(&self, wall: TimestampMs) -> Option<u64> {
+        Some(wall.since(self.unused_since(wall)?).max(0).unsigned_abs())
+    }
+
+    /// The time of the last member or commit; `None` if it has members.
+    pub(crate) fn unused_since(&self, wall: TimestampMs) -> Option<TimestampMs> {
         let commits = self.offsets.values().map(|offset| offset.commit_time);
-        let last_use = commits.fold(self.empty_since(wall)?, Ord::max);
-        Some(wall.since(last_use).max(0).unsigned_abs())
+        Some(commits.fold(self.empty_since(wall)?, Ord::max))
     }
 
     /// The names of some members with their clients, so that an operator can find them.

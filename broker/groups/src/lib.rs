@@ -9,7 +9,7 @@
 //!
 //! The state is in `state`, `table` and `group`. `rules` lists the types that read it and write
 //! records, one type for each subject. `shard_state` passes each request to its rule, and `round`
-//! completes the requests together.
+//! completes the requests together. `watch` follows a group over time, for its diagnosis.
 //!
 //! Invariants: a partition has at most one owner in a group, and gets a new one only after the old
 //! one has released it or was fenced; a commit is accepted only in its member's current epoch;
@@ -55,6 +55,7 @@ mod subscription;
 mod table;
 mod transaction;
 mod viewer;
+mod watch;
 
 pub use classic::{
     ClassicHeartbeat, JoinGroup, Joined, JoinedMember, LeaveGroup, Leaver, MemberProtocol,
@@ -92,3 +93,4 @@ pub use transaction::{
     TransactionState, check_transactional_id,
 };
 pub use viewer::Viewer;
+pub use watch::{GroupObservation, GroupReaders, GroupWatch, ObservedPartition};

@@ -38,6 +38,9 @@ impl Commits<'_> {
             // Older commits must not overwrite this offset when their transactions end.
             self.groups.write_pending(name, item.partition, Vec::new());
         }
+        if let Some(group) = name.and_then(|name| self.groups.table.get_mut(&name)) {
+            group.figures.note_commit(commit.is_strict && commit.member.is_empty());
+        }
         Ok(each)
     }
 

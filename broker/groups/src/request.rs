@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_base::{QueueFigures, SavedProgress};
+use thalweg_protocol::native::DescribedProgress;
 use thalweg_protocol::{
     GroupEpoch, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerId, ProducerPair,
     TimestampMs, TopicId, TopicPartition, TransactionNumber,
@@ -22,6 +23,7 @@ use crate::transaction::{
     TransactionRequest,
 };
 use crate::viewer::Viewer;
+use crate::watch::GroupReaders;
 
 /// The state of a group, for both kinds. Kafka's names of a classic group's states are in the docs
 /// of each.
@@ -334,6 +336,13 @@ pub struct DescribedGroup {
     pub stall_ms: u64,
     /// The number of offsets committed in the last minute.
     pub commits_per_minute: u64,
+    pub readers: GroupReaders,
+    /// The time at which a queue last finished a job.
+    pub finish_time: Option<TimestampMs>,
+    /// The topics to which members subscribe, and which do not exist.
+    pub missing_topics: Vec<String>,
+    /// How the group reads, once its lag is known.
+    pub progress: Option<DescribedProgress>,
     /// The number of topics with offsets that are left out, because the caller may not describe
     /// them.
     pub hidden_topics: usize,

@@ -12,6 +12,7 @@ use metrics::{Counter, Gauge};
 use thalweg_base::metrics::{Labelled, Registry, amount};
 use thalweg_base::{GroupPosition, QueueFigures, declare_metrics};
 use thalweg_foundation::MutexExt;
+use thalweg_protocol::native::DescribedProgress;
 use thalweg_protocol::{PartitionIndex, TopicName};
 
 use crate::queue::QueueGauges;
@@ -42,6 +43,18 @@ declare_metrics! {
             "Partitions in which the group's committed offset is beyond the end of the log.";
         held: Gauge = "thalweg_group_held_records", Count, ["group"],
             "The group's lag in the partitions where it has read up to an open transaction.";
+        lag_sum: Gauge = "thalweg_group_lag_sum_records", Count, ["group"],
+            "The group's lag in all partitions together, also in those that have no series.";
+        lag_max: Gauge = "thalweg_group_lag_max_seconds", Seconds, ["group"],
+            "The greatest known age of a next record in any partition of the group.";
+        lag_limit: Gauge = "thalweg_group_lag_limit_seconds", Seconds, ["group"],
+            "The age up to which unread records are normal for the group: about two of its intervals between commits or runs.";
+        catching_up: Gauge = "thalweg_group_catching_up", Count, ["group"],
+            "1 while the group's lag shrinks steadily, otherwise 0.";
+        stuck: Gauge = "thalweg_group_stuck_seconds", Seconds, ["group"],
+            "The longest time for which a partition has been stuck, or the members have kept restarting without progress; otherwise 0.";
+        abandoned: Gauge = "thalweg_group_abandoned_seconds", Seconds, ["group"],
+            "The time for which the group has had no reader; 0 with a reader, and between the runs of a schedule.";
     } with {
         queue: Option<QueueGauges>,
         last: LastUpdate,
@@ -73,6 +86,25 @@ pub struct GroupShown<'a> {
     pub positions: &'a [GroupPosition],
     /// The figures of a queue in its partitions.
     pub queue: Option<&'a [QueueFigures]>,
+    pub progress: &'a DescribedProgress,
+}
+
+impl<'a> GroupShown<'a> {
+    /// A group without offsets ends with each restart of its members. Its alert needs a series that
+    /// lasts.
+    pub const fn between_restarts(progress: &'a DescribedProgress) -> Self {
+        Self {
+            members: 0,
+            state: "empty",
+            rebalances: 0,
+            stall: Duration::ZERO,
+            commits: 0,
+            unknown: 0,
+            positions: &[],
+            queue: None,
+            progress,
+        }
+    }
 }
 
 pub const GROUP_STATES: [&str; 4] = ["empty", "assigning", "reconciling", "stable"];
@@ -110,10 +142,24 @@ impl GroupMetrics {
         self.deleted.set(sum(GroupPosition::likely_deleted_records));
         self.beyond_end.set(sum(|it| it.is_beyond_end().into()));
         self.held.set(sum(|position| if position.is_held() { position.lag_records } else { 0 }));
+        self.show_progress(group.progress);
         self.rebalances.increment(increase(self.last.rebalances, group.rebalances));
         self.commits.increment(increase(self.last.commits, group.commits));
         self.last =
             LastUpdate { number: update, rebalances: group.rebalances, commits: group.commits };
+    }
+
+    fn show_progress(&self, progress: &DescribedProgress) {
+        let time = |ms: Option<u64>| Duration::from_millis(ms.unwrap_or(0));
+        let partitions = || progress.partitions.iter();
+        self.lag_sum.set(amount(partitions().filter_map(|it| it.lag_records).sum()));
+        self.lag_max.set(time(partitions().filter_map(|it| it.lag_ms).max()));
+        let pause = time(progress.usual_pause_ms);
+        self.lag_limit.set(Duration::from_millis(progress.delay_limit_ms) + pause * 2);
+        self.catching_up.set(u32::from(progress.growth_per_hour.is_some_and(i64::is_negative)));
+        let stuck = partitions().filter_map(|it| it.stuck_ms).chain([progress.restarting_ms]);
+        self.stuck.set(time(stuck.max()));
+        self.abandoned.set(time(progress.absent_ms.filter(|_| progress.usual_pause_ms.is_none())));
     }
 }
 
@@ -172,7 +218,7 @@ declare_metrics! {
             "Groups and partitions of groups without series, because there are too many.";
         lag_records: Labelled<Gauge> =
             "thalweg_group_lag_records", Count, ["group", "topic", "partition"],
-            "Records that the group has still to read, by its committed offset.";
+            "Records that the group has still to read, by its committed offset. Without an offset, only those that have arrived since its members joined.";
         lag_seconds: Labelled<Gauge> =
             "thalweg_group_lag_seconds", Seconds, ["group", "topic", "partition"],
             "Age of the next record that the group will read; 0 at the end. No series while that record cannot be read.";
@@ -328,6 +374,19 @@ mod tests {
         (registry, series)
     }
 
+    static PROGRESS: DescribedProgress = DescribedProgress {
+        commit_interval_ms: None,
+        delay_limit_ms: 0,
+        absent_ms: None,
+        usual_pause_ms: None,
+        direct_age_ms: None,
+        restarts: 0,
+        restarting_ms: 0,
+        growth_per_hour: None,
+        uncommitted_records: 0,
+        partitions: Vec::new(),
+    };
+
     const fn stable(members: usize) -> GroupShown<'static> {
         GroupShown {
             members,
@@ -338,6 +397,7 @@ mod tests {
             unknown: 0,
             positions: &[],
             queue: None,
+            progress: &PROGRESS,
         }
     }
 

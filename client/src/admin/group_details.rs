@@ -1,4 +1,4 @@
-//! The description of a group together with the figures that only a queue has.
+//! The description of a group, together with its progress and the figures that only a queue has.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use thalweg_protocol::native::{DescribeGroupsResponse, DescribedGroup, DescribedQueuePartition};
 use thalweg_protocol::{Offset, PartitionIndex, TopicId};
 
+use super::group_progress::GroupProgress;
 use super::job_states::QueueLimit;
 
 /// The description of a group of any kind.
@@ -26,6 +27,8 @@ pub struct GroupDetails {
     /// The time for which the group has had neither a member nor a commit; `None` if its
     /// coordinator doubts its clock, or is of release 0.4 or earlier.
     pub unused_for: Option<Duration>,
+    /// How the group reads; `None` if its coordinator is of release 0.5 or earlier.
+    pub progress: Option<GroupProgress>,
 }
 
 /// The unfinished records of a queue in one partition. They add up to its lag.
@@ -70,11 +73,19 @@ pub struct QueuePartition {
 impl GroupDetails {
     /// A description without further figures.
     pub(super) const fn plain(group: DescribedGroup) -> Self {
-        Self { group, queue: None, hidden_topics: 0, former_topics: Vec::new(), unused_for: None }
+        Self {
+            group,
+            queue: None,
+            hidden_topics: 0,
+            former_topics: Vec::new(),
+            unused_for: None,
+            progress: None,
+        }
     }
 
     /// The groups of a response, each with its figures.
-    pub(super) fn all_of(response: DescribeGroupsResponse) -> Vec<Self> {
+    #[doc(hidden)]
+    pub fn all_of(response: DescribeGroupsResponse) -> Vec<Self> {
         let DescribeGroupsResponse { groups, queues, filtered, usage } = response;
         let usage: HashMap<_, _> =
             usage.iter().map(|usage| (usage.group.as_str(), usage)).collect();
@@ -87,6 +98,7 @@ impl GroupDetails {
                 hidden_topics: filtered.map_or(0, |filtered| filtered.hidden_topics),
                 former_topics: usage.map(|usage| usage.former_topics.clone()).unwrap_or_default(),
                 unused_for: usage.and_then(|usage| usage.unused_ms).map(Duration::from_millis),
+                progress: usage.and_then(|usage| GroupProgress::of(usage)),
                 group,
             }
         };

@@ -125,7 +125,7 @@ apis! {
     /// A group's committed offsets.
     FetchOffsets(FetchOffsetsRequest) = 33, "fetch_offsets", 0..=1;
     /// Members, assignment and lag of groups.
-    DescribeGroups(DescribeGroupsRequest) = 34, "describe_groups", 0..=3;
+    DescribeGroups(DescribeGroupsRequest) = 34, "describe_groups", 0..=4;
     /// Lists groups.
     ListGroups(ListGroupsRequest) = 35, "list_groups", 0..=1;
     /// Deletes groups.

@@ -77,7 +77,7 @@ message! {
         pub usage: Vec<GroupUsage> where version >= 3,
     }
 
-    /// The parts of a group that nobody uses.
+    /// How a group is used, and its parts that nobody uses.
     pub struct GroupUsage {
         /// The group.
         pub group: String,
@@ -87,6 +87,58 @@ message! {
         /// The time for which the group has had neither a member nor a commit, in milliseconds;
         /// absent while the coordinator doubts its clock.
         pub unused_ms: Option<u64>,
+        /// The purpose of a classic group, such as `consumer` or `connect`; empty for other groups.
+        pub protocol_type: String where version >= 4,
+        /// The topics to which members subscribe, and which do not exist.
+        pub missing_topics: Vec<String> where version >= 4,
+        /// How the group reads.
+        pub progress: Option<DescribedProgress> where version >= 4,
+    }
+
+    /// How a group reads, as its coordinator has watched it since it took over the group. All times
+    /// are in milliseconds.
+    pub struct DescribedProgress {
+        /// The usual time that a record waits for its commit; absent until the group has shown it.
+        pub commit_interval_ms: Option<u64>,
+        /// The age up to which uncommitted records are normal for this group.
+        pub delay_limit_ms: u64,
+        /// The time for which the group has had no reader; absent while it has a reader.
+        pub absent_ms: Option<u64>,
+        /// The usual time between two runs, while the group keeps to a schedule.
+        pub usual_pause_ms: Option<u64>,
+        /// The time since the last commit, delivery or acknowledgement of a reader that is no
+        /// member; absent if the group has had a member since.
+        pub direct_age_ms: Option<u64>,
+        /// The times in a row that all members were replaced without progress; 0 below three.
+        pub restarts: u32,
+        /// The time from the first to the last of these restarts.
+        pub restarting_ms: u64,
+        /// The steady growth of the lag in records an hour, which may be 0 or negative; absent
+        /// while it is not known.
+        pub growth_per_hour: Option<i64>,
+        /// The records that have arrived in partitions without an offset since the members joined.
+        pub uncommitted_records: u64,
+        /// The partitions that the group reads, without its former topics.
+        pub partitions: Vec<DescribedPartitionProgress>,
+    }
+
+    /// How a group reads one partition.
+    pub struct DescribedPartitionProgress {
+        /// The topic.
+        pub topic: TopicId,
+        /// The partition.
+        pub partition: PartitionIndex,
+        /// The lag. Without an offset, it counts only the records that have certainly arrived after
+        /// the reader began, and is absent if there are none or the group has never committed.
+        pub lag_records: Option<u64>,
+        /// The age of the oldest of these records.
+        pub lag_ms: Option<u64>,
+        /// The time from the arrival of records to their commit, by the coordinator's clock.
+        pub delay_ms: Option<u64>,
+        /// The time without progress, if it is too long for this group.
+        pub stuck_ms: Option<u64>,
+        /// The recent writes, in records an hour.
+        pub written_per_hour: u64,
     }
 
     /// A group or queue with topics that the caller may not describe.

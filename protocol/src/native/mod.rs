@@ -130,8 +130,8 @@ pub use describe_cluster::{
 };
 pub use describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedMember,
-    DescribedOffset, DescribedQueue, DescribedQueuePartition, DescribedTopicOffsets, FilteredGroup,
-    GroupUsage, QueueLimit,
+    DescribedOffset, DescribedPartitionProgress, DescribedProgress, DescribedQueue,
+    DescribedQueuePartition, DescribedTopicOffsets, FilteredGroup, GroupUsage, QueueLimit,
 };
 pub use describe_invalid_records::{
     DescribeInvalidRecordsRequest, DescribeInvalidRecordsResponse, InvalidRecordsEntry,

@@ -110,6 +110,7 @@ fn load(line: &str) -> Vector {
         "response-1" => Kind::Response(1),
         "response-2" => Kind::Response(2),
         "response-3" => Kind::Response(3),
+        "response-4" => Kind::Response(4),
         "response-error" => Kind::ResponseError,
         "response-newer" => Kind::ResponseNewer,
         other => panic!("{file}: unknown kind {other}"),

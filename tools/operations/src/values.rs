@@ -144,6 +144,11 @@ pub fn ms(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
+/// The same for figures that may also be negative.
+pub fn signed_ms(time: Duration) -> i64 {
+    i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
+}
+
 /// Formats a time with its unit: `850 µs`, `12.3 ms`, `4.56 s`.
 pub fn time(time: Duration) -> String {
     match time.as_micros() {

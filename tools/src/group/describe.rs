@@ -119,7 +119,7 @@ fn print_verdict(
     }
     console.heading(&format!("{}.", diagnosed.diagnosis))?;
     if let Some(advice) = diagnosed.advice() {
-        console.line(advice)?;
+        console.line(&advice)?;
     }
     for remark in diagnosed.remarks() {
         console.line(&remark)?;

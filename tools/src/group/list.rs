@@ -20,7 +20,7 @@ pub(crate) struct ListArgs {
     states: Vec<StateName>,
     /// Only groups with this status, such as records-deleted, open-transaction or no-members; may
     /// be given several times
-    #[arg(long = "status", value_name = "STATUS", value_parser = groups::parse_status)]
+    #[arg(long = "status", value_name = "STATUS", value_parser = str::parse::<Status>)]
     statuses: Vec<Status>,
     /// The order of the groups
     #[arg(long, value_enum, value_name = "ORDER", default_value_t)]

@@ -29,7 +29,9 @@ impl Group {
         let protocol = self.stored.as_ref().map_or("", |stored| &stored.assignor);
         let described = |(id, stored): (&Name, &StoredClassicMember)| {
             let member = self.classic.members.get(id);
-            let heartbeat = member.map_or(context.now, |member| member.last_heartbeat);
+            // A member sends no heartbeat while it waits for the response to its join.
+            let beating = member.filter(|member| !self.classic.has_joined(id, member));
+            let heartbeat = beating.map_or(context.now, |member| member.last_heartbeat);
             let age = context.now.since(heartbeat).as_millis();
             // Before its first generation, a member has no chosen protocol.
             let chosen = stored.protocol(protocol).or_else(|| stored.protocols.first());
@@ -58,6 +60,11 @@ impl Group {
             }
         };
         self.classic.newest().map(described).collect()
+    }
+
+    /// The ids of the members of either protocol, including those that are joining.
+    pub(crate) fn member_ids(&self) -> Vec<Name> {
+        self.members.keys().chain(self.classic.newest().map(|(id, _)| id)).cloned().collect()
     }
 
     /// The member of either protocol that has this instance id now.

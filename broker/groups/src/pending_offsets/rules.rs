@@ -129,6 +129,9 @@ impl TransactionalCommits<'_> {
             let group = self.groups.group_for_offsets(group, self.context.wall);
             let offset = CommittedOffset { commit_time: self.context.wall, ..own.offset };
             self.groups.write_offset(&group, at, offset, self.context);
+            if let Some(group) = self.groups.table.get_mut(&group) {
+                group.figures.note_commit(false);
+            }
             // Older entries must not overwrite this offset if their transactions commit later.
             list.drain(..index);
         }

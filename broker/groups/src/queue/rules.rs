@@ -238,6 +238,7 @@ impl Queues<'_> {
         let before = self.groups.table.get(name).and_then(|group| group.progress(at));
         let has_finished_records =
             before.is_some_and(|before| finished(save.progress) > finished(before.counts));
+        let has_new_locks = save.progress.locked > before.map_or(0, |before| before.counts.locked);
         let is_busy = has_finished_records && save.summary().is_some_and(|it| it.has_backlog);
         if basis != Some(Basis::Save { id: save.id }) {
             let mut follows = basis == Some(save.follows);
@@ -274,10 +275,15 @@ impl Queues<'_> {
             // stands still.
             group.figures.commits += 1;
         }
-        if (has_advanced || has_finished_records)
-            && let Some(group) = self.groups.table.get_mut(name)
-        {
+        let Some(group) = self.groups.table.get_mut(name) else { return true };
+        if has_advanced || has_finished_records {
             group.figures.progressed(1, self.context.now);
+            group.figures.finish_time = Some(self.context.wall);
+        }
+        // Retention and operators finish jobs, too, but only workers lock them.
+        let has_had_locks = before.is_some_and(|before| before.counts.locked > 0);
+        if has_new_locks || (has_finished_records && has_had_locks) {
+            group.figures.work_time = Some(self.context.wall);
         }
         true
     }

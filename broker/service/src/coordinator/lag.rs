@@ -8,18 +8,23 @@
 //! The lag of a queue is the unfinished records in its saved state, plus the records that it had
 //! not scanned yet when it was saved. It is unknown while the log may have been replaced since.
 //!
+//! Each periodic round is also an observation for the group's `GroupWatch`, whose report says how
+//! the group reads.
+//!
 //! `broker/base/src/group_position.rs` derives the findings from a position, such as unread records
 //! that were deleted, or an offset beyond the end. They need more offsets of a log (`FOR_FINDINGS`)
 //! than the lag alone (`FOR_LAG`).
 
 mod elsewhere;
 mod record_time;
+mod watches;
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
+use thalweg_protocol::native::DescribedProgress;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use thalweg_tiering::{Cache, Chain};
 use tokio::runtime::Handle;
@@ -27,15 +32,18 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use self::elsewhere::{Elsewhere, Ends, FOR_FINDINGS, FOR_LAG, READS_AT_ONCE};
+use self::watches::Watches;
 use super::log_ends::{AskLogEnds, LogEnd};
 use crate::base::{Clock, GroupPosition, QueueFigures, SavedProgress};
 use crate::cluster::MetadataHandle;
 use crate::config::GroupSettings;
-use crate::metrics::{GroupSeries, GroupShown, LagShown};
+use crate::metrics::{GroupSeries, GroupShown, GroupUpdate, LagShown};
 use crate::partition::{Partition, Table};
 use crate::tiering::remote_reads;
 use thalweg_foundation::MutexExt;
-use thalweg_groups::{DescribedGroup, GroupFigures, GroupKind, GroupState, Name};
+use thalweg_groups::{
+    DescribedGroup, GroupFigures, GroupKind, GroupObservation, GroupState, Name, ObservedPartition,
+};
 
 /// The time for which the description of a group waits for other brokers. Later ages stay unknown.
 const DESCRIPTION_WAIT_MAX: Duration = Duration::from_millis(500);
@@ -56,6 +64,7 @@ pub(super) struct Lag {
     permits: Arc<Semaphore>,
     /// The times of the records at committed offsets.
     times: Arc<Mutex<HashMap<(TopicPartition, Offset), TimestampMs>>>,
+    watches: Arc<Watches>,
 }
 
 impl Lag {
@@ -69,7 +78,9 @@ impl Lag {
     ) -> Self {
         let permits = Arc::new(Semaphore::new(2));
         let elsewhere = Arc::new(Elsewhere::new(table.me(), metadata.clone(), leaders));
-        Self { table, cache, metadata, elsewhere, clock, data, permits, times: Arc::default() }
+        let times = Arc::default();
+        let watches = Arc::default();
+        Self { table, cache, metadata, elsewhere, clock, data, permits, times, watches }
     }
 
     /// Runs `look` on a blocking thread, because it may wait for the disk.
@@ -86,7 +97,7 @@ impl Lag {
         self.data.spawn_blocking(look).await.ok()
     }
 
-    /// Adds the lag of each partition to the description of a group.
+    /// Adds the lag of each partition, and the progress, to the description of a group.
     pub(super) async fn of_group(&self, group: DescribedGroup) -> DescribedGroup {
         let offsets = group
             .offsets
@@ -100,33 +111,54 @@ impl Lag {
         let asked = timeout(DESCRIPTION_WAIT_MAX, self.ask_elsewhere(offsets, wanted, !is_queue));
         let ends = asked.await.unwrap_or_default();
         let kept = group.clone();
-        let filled = self.on_blocking_thread(move |this| {
-            let mut group = group;
-            let wall = this.clock.wall();
-            let settings = is_queue.then(|| this.settings(&group.group));
-            for offset in group.offsets.iter_mut().filter(|offset| !offset.is_outdated) {
-                let at = offset.partition;
-                let is_led = this.led(at).is_some();
-                let Some(mut position) = this.position(at, offset.committed.offset, &ends) else {
-                    continue;
-                };
+        let filled = self.on_blocking_thread(move |this| this.fill(group, &ends));
+        filled.await.unwrap_or(kept)
+    }
+
+    /// May wait for the disk.
+    fn fill(&self, mut group: DescribedGroup, ends: &Ends) -> DescribedGroup {
+        let wall = self.clock.wall();
+        let is_queue = group.kind == GroupKind::Queue;
+        let settings = is_queue.then(|| self.settings(&group.group));
+        let finish_time = is_queue.then(|| group.finish_time.unwrap_or(TimestampMs::NONE));
+        let mut partitions = Vec::new();
+        for offset in &mut group.offsets {
+            let at = offset.partition;
+            let is_led = self.led(at).is_some();
+            let committed = offset.committed.offset;
+            let mut position = self.position(at, committed, ends).filter(|_| !offset.is_outdated);
+            let mut next_time = None;
+            if let Some(position) = &mut position {
                 let queue = offset.progress.as_ref().zip(settings.as_ref());
-                offset.figures = queue
-                    .map(|(queue, settings)| count_queue(&mut position, queue, settings, wall));
-                offset.lag_ms = this.age_ms(at, &position, wall).unwrap_or(-1);
-                // For other partitions, the client asks their leaders.
+                offset.figures =
+                    queue.map(|(queue, settings)| count_queue(position, queue, settings, wall));
+                next_time = self.next_time(at, position);
+                offset.lag_ms = next_time.map_or(-1, |time| wall.since(time).max(0));
+                // For other partitions, the client asks their leaders, which may have newer records.
                 if is_led || is_queue {
                     offset.log_start = position.log_start;
                     offset.high_watermark = position.high_watermark;
                     offset.lag_records = position.lag_records;
-                } else if position.lag_records == 0 {
-                    // The leader may have newer records. If it has none, the client sets 0.
-                    offset.lag_ms = -1;
+                    if position.lag_records == 0 {
+                        offset.lag_ms = 0;
+                    }
                 }
             }
-            group
-        });
-        filled.await.unwrap_or(kept)
+            if !group.former_topics.contains(&at.topic) {
+                partitions.push(ObservedPartition {
+                    partition: at,
+                    committed,
+                    commit_time: finish_time.unwrap_or(offset.committed.commit_time),
+                    position,
+                    next_time,
+                    ready: is_queue.then(|| offset.figures.map_or(0, |figures| figures.ready)),
+                });
+            }
+        }
+        let now = self.clock.now();
+        let seen = GroupObservation { now, wall, readers: &group.readers, partitions: &partitions };
+        group.progress = Some(self.watches.report(&group.group, &seen));
+        group
     }
 
     fn settings(&self, group: &str) -> GroupSettings {
@@ -210,15 +242,11 @@ impl Lag {
         Some(position)
     }
 
-    /// The age of the next record to read, if it is known. May wait for the disk.
-    fn age_ms(
-        &self,
-        at: TopicPartition,
-        position: &GroupPosition,
-        wall: TimestampMs,
-    ) -> Option<i64> {
+    /// The timestamp of the next record to read, if there is one and it is known. May wait for the
+    /// disk.
+    fn next_time(&self, at: TopicPartition, position: &GroupPosition) -> Option<TimestampMs> {
         if position.lag_records == 0 {
-            return Some(0);
+            return None;
         }
         let next = position.next_offset();
         let time = self.known_time(at, next).or_else(|| {
@@ -228,7 +256,7 @@ impl Lag {
             self.times.locked().insert((at, next), time);
             Some(time)
         })?;
-        (time != TimestampMs::NONE).then(|| wall.since(time).max(0))
+        (time != TimestampMs::NONE).then_some(time)
     }
 
     fn remote_time(&self, at: TopicPartition, offset: Offset) -> Option<TimestampMs> {
@@ -248,7 +276,8 @@ impl Lag {
         is_whole: bool,
         series: Arc<GroupSeries>,
     ) -> Vec<(Name, TopicPartition)> {
-        let offsets = figures.iter().flat_map(|group| &group.offsets).copied().collect();
+        let offsets = figures.iter().flat_map(|group| &group.offsets);
+        let offsets = offsets.map(|(at, committed, _)| (*at, *committed)).collect();
         let elsewhere = self.ask_elsewhere(offsets, FOR_FINDINGS, true).await;
         self.on_blocking_thread(move |this| this.show_all(&figures, &elsewhere, is_whole, &series))
             .await
@@ -263,60 +292,33 @@ impl Lag {
         series: &GroupSeries,
     ) -> Vec<(Name, TopicPartition)> {
         let mut wakes = Vec::new();
-        let wall = self.clock.wall();
-        let image = self.metadata.image();
         let mut showing = series.begin();
         // The series are limited. Among equally lively groups they stay where they are.
         let mut ranked: Vec<_> = groups.iter().collect();
         ranked.sort_by_cached_key(|&group| {
             (group.activity, !showing.has_series(&group.group), &group.group)
         });
+        let mut reports = Vec::new();
         for group in ranked {
-            let state = match group.state {
-                GroupState::Empty => "empty",
-                GroupState::Assigning => "assigning",
-                GroupState::Reconciling => "reconciling",
-                GroupState::Stable => "stable",
-            };
-            let settings = group.queue.as_ref().map(|_| self.settings(&group.group));
-            wakes.extend(group.outdated.iter().map(|at| (Name::clone(&group.group), *at)));
-            let mut figures = Vec::new();
-            let lag = |(index, (at, committed)): (usize, &(TopicPartition, Offset))| {
-                let progress = group.queue.as_ref().and_then(|queue| queue.get(index));
-                let position = self.position(*at, *committed, elsewhere);
-                let Some(mut position) = position.filter(|_| !group.outdated.contains(at)) else {
-                    figures.extend(progress.map(SavedProgress::totals));
-                    return None;
-                };
-                if let Some((progress, settings)) = progress.zip(settings.as_ref()) {
-                    if progress.needs_leader(&position, settings, wall) {
-                        wakes.push((Name::clone(&group.group), *at));
-                    }
-                    figures.push(count_queue(&mut position, progress, settings, wall));
+            reports.push((group, self.show_group(group, elsewhere, &mut showing, &mut wakes)));
+        }
+        // A wide group must not take the series of many narrow groups.
+        reports.sort_by_key(|(group, _)| (group.activity, group.offsets.len()));
+        let image = self.metadata.image();
+        for (group, progress) in reports {
+            for partition in progress.partitions {
+                let topic = image.live_topic(partition.topic);
+                if let Some((topic, records)) = topic.zip(partition.lag_records) {
+                    let lag =
+                        LagShown { records, age: partition.lag_ms.map(Duration::from_millis) };
+                    showing.lag(&group.group, &topic.name, partition.partition, lag);
                 }
-                let age_ms = self.age_ms(*at, &position, wall);
-                let lag = LagShown {
-                    records: position.lag_records.unsigned_abs(),
-                    age: age_ms.map(|ms| Duration::from_millis(ms.unsigned_abs())),
-                };
-                Some((position, (image.live_topic(at.topic)?.name.clone(), at.partition, lag)))
-            };
-            let (positions, known): (Vec<_>, Vec<_>) =
-                group.offsets.iter().enumerate().filter_map(lag).unzip();
-            let shown = GroupShown {
-                members: group.members,
-                state,
-                rebalances: group.rebalances,
-                stall: group.stall,
-                commits: group.commits,
-                unknown: group.offsets.len() - known.len(),
-                positions: &positions,
-                queue: group.queue.as_ref().map(|_| &figures[..]),
-            };
-            showing.group(&group.group, &shown);
-            for (topic, partition, lag) in known {
-                showing.lag(&group.group, &topic, partition, lag);
             }
+        }
+        let restarting =
+            self.watches.end_round(groups, is_whole, self.clock.now(), self.clock.wall());
+        for (group, progress) in restarting {
+            showing.group(&group, &GroupShown::between_restarts(&progress));
         }
         showing.end(is_whole);
         // Empty the cache once most of its offsets are no longer committed.
@@ -325,6 +327,65 @@ impl Lag {
             times.clear();
         }
         wakes
+    }
+
+    /// Observes one group, and shows its figures except those of single partitions.
+    fn show_group(
+        &self,
+        group: &GroupFigures,
+        elsewhere: &Ends,
+        showing: &mut GroupUpdate<'_>,
+        wakes: &mut Vec<(Name, TopicPartition)>,
+    ) -> DescribedProgress {
+        let wall = self.clock.wall();
+        let settings = group.queue.as_ref().map(|_| self.settings(&group.group));
+        let finish_time = settings.as_ref().map(|_| group.finish_time.unwrap_or(TimestampMs::NONE));
+        wakes.extend(group.outdated.iter().map(|at| (Name::clone(&group.group), *at)));
+        let mut jobs = Vec::new();
+        let mut partitions = Vec::new();
+        for (index, &(at, committed, commit_time)) in group.offsets.iter().enumerate() {
+            let position = self.position(at, committed, elsewhere);
+            let mut position = position.filter(|_| !group.outdated.contains(&at));
+            let saved = group.queue.as_ref().and_then(|queue| queue.get(index));
+            let figures = saved.zip(settings.as_ref()).map(|(saved, settings)| {
+                let Some(position) = &mut position else { return saved.totals() };
+                if saved.needs_leader(position, settings, wall) {
+                    wakes.push((Name::clone(&group.group), at));
+                }
+                count_queue(position, saved, settings, wall)
+            });
+            jobs.extend(figures);
+            partitions.push(ObservedPartition {
+                partition: at,
+                committed,
+                commit_time: finish_time.unwrap_or(commit_time),
+                position,
+                next_time: position.and_then(|position| self.next_time(at, &position)),
+                ready: figures.map(|figures| figures.ready),
+            });
+        }
+        let now = self.clock.now();
+        let seen = GroupObservation { now, wall, readers: &group.readers, partitions: &partitions };
+        let progress = self.watches.observe(&group.group, &seen);
+        let positions: Vec<_> = partitions.iter().filter_map(|it| it.position).collect();
+        let shown = GroupShown {
+            members: group.members,
+            state: match group.state {
+                GroupState::Empty => "empty",
+                GroupState::Assigning => "assigning",
+                GroupState::Reconciling => "reconciling",
+                GroupState::Stable => "stable",
+            },
+            rebalances: group.rebalances,
+            stall: group.stall,
+            commits: group.commits,
+            unknown: partitions.len() - positions.len(),
+            positions: &positions,
+            queue: group.queue.as_ref().map(|_| &jobs[..]),
+            progress: &progress,
+        };
+        showing.group(&group.group, &shown);
+        progress
     }
 }
 
@@ -345,7 +406,7 @@ fn position_in(cache: Option<&Cache>, partition: &Partition, committed: Offset) 
     let log_start = partition.log_start();
     let high_watermark = partition.high_watermark();
     let last_stable = partition.reader().last_stable_offset(high_watermark);
-    // Deleted records do not count. Without a committed offset, all others do.
+    // Deleted records do not count. Without a committed offset, the position is the log start.
     let next = committed.max(log_start);
     // No consumer commits beyond the last record that it gets, so trailing markers and aborted
     // records do not count. Finding them reads the log, which a group at or beyond that end does

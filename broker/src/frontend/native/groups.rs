@@ -366,6 +366,9 @@ fn group_usage(group: &DescribedGroup) -> native::GroupUsage {
         group: group.group.clone(),
         former_topics: group.former_topics.clone(),
         unused_ms: group.unused_ms,
+        protocol_type: group.protocol_type.clone(),
+        missing_topics: group.missing_topics.clone(),
+        progress: group.progress.clone(),
     }
 }
 

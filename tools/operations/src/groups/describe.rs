@@ -16,8 +16,11 @@ use super::settings::{QueueSetting, QueueSettings};
 use super::show;
 use crate::cluster::FullDisks;
 use crate::failure::Failure;
-use crate::monitor::{Diagnosed, Findings, Followed, QueueFindings, QueueRecords, Queues, Status};
+use crate::monitor::{
+    Diagnosed, Findings, Followed, QueueFindings, QueueRecords, Queues, Status, correct_lag,
+};
 use crate::transactions::Holds;
+use crate::values;
 
 /// The time for finding the causes of a lag. A description is useful without them.
 const CAUSES_MAX: Duration = Duration::from_secs(5);
@@ -52,7 +55,8 @@ impl Inspected {
 /// Describes and diagnoses a group of any kind.
 pub fn inspect<'a>(admin: &'a Admin, name: &'a str) -> BoxFuture<'a, Result<Inspected, Failure>> {
     Box::pin(async move {
-        let details = admin.describe_group_or_queue(name).await?;
+        let mut details = admin.describe_group_or_queue(name).await?;
+        correct_lag(&mut details);
         let group = details.group.clone();
         let is_queue = details.queue.is_some();
         let (read, mut queues) = Queues::split(vec![details]);
@@ -100,6 +104,8 @@ pub struct GroupDescription {
     pub status: Status,
     /// The status as a sentence for people.
     pub diagnosis: String,
+    /// The figures behind the status, and what helps; null if there is nothing to add.
+    pub advice: Option<String>,
     /// `consumer`, `classic` or `queue`.
     pub kind: &'static str,
     pub assignor: String,
@@ -110,8 +116,10 @@ pub struct GroupDescription {
     /// The summed time that partitions had no owner, since the coordinator took over the group.
     pub stall_ms: u64,
     pub commits_per_minute: u64,
+    /// The usual time that a record waits for its commit; null until the group has shown it.
+    pub commit_interval_ms: Option<u64>,
     /// The lag of all partitions together; null unless it is known for every partition with an
-    /// offset.
+    /// offset, and null for a group that has never committed.
     pub lag_records: Option<i64>,
     /// The largest lag of any partition in milliseconds; null in the same case.
     pub lag_ms: Option<i64>,
@@ -184,11 +192,14 @@ impl GroupDescription {
     pub fn of(inspected: Inspected) -> Self {
         let partitions = inspected.partitions();
         let Inspected { group, lag, diagnosed, settings } = inspected;
-        let lag = Some(lag).filter(|_| diagnosed.status != Status::HiddenTopics);
+        let lag = Some(lag)
+            .filter(|lag| diagnosed.status != Status::HiddenTopics && !lag.lacks_positions);
         Self {
             state: show::state(group.state),
             status: diagnosed.status,
             diagnosis: diagnosed.diagnosis.clone(),
+            advice: diagnosed.advice(),
+            commit_interval_ms: diagnosed.progress.commit_interval.map(values::ms),
             kind: show::kind(group.kind, diagnosed.queue.is_some()),
             epoch: group.epoch.get(),
             rebalances: group.rebalances,

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use thalweg_client::DescribedGroup;
+use thalweg_client::{DescribedGroup, DescribedOffset, Offset};
 
 use super::offsets::topics;
 use crate::values;
@@ -13,8 +13,10 @@ use crate::values;
 pub struct Lag {
     /// The sum over the partitions with a known lag.
     pub records: i64,
-    /// The number of partitions.
+    /// The number of partitions, without those that lack a position.
     pub partitions: usize,
+    /// Whether the group has partitions, but a position in none of them.
+    pub lacks_positions: bool,
     /// The number of partitions with an unknown lag.
     pub unknown: usize,
     /// The age of the oldest unread record, if it is known for all partitions.
@@ -23,20 +25,31 @@ pub struct Lag {
 
 impl Lag {
     pub fn of(group: &DescribedGroup) -> Self {
-        let all: Vec<_> = topics(group).flat_map(|topic| &topic.partitions).collect();
+        let mut all: Vec<_> = topics(group).flat_map(|topic| &topic.partitions).collect();
+        let has_partitions = !all.is_empty();
+        all.retain(|partition| !lacks_position(partition));
         let ages = all.iter().map(|partition| Some(partition.lag_ms).filter(|ms| *ms >= 0));
         let ages: Option<Vec<i64>> = ages.collect();
         Self {
             records: all.iter().map(|it| it.lag_records.max(0)).sum(),
             partitions: all.len(),
+            lacks_positions: has_partitions && all.is_empty(),
             unknown: all.iter().filter(|it| it.lag_records < 0).count(),
             ms: ages.map(|ages| ages.into_iter().max().unwrap_or(0)),
         }
     }
 }
 
+/// Whether the lag is unknown only because the group has no offset in the partition.
+fn lacks_position(it: &DescribedOffset) -> bool {
+    it.lag_records < 0 && it.committed == Offset::NONE && it.high_watermark != Offset::NONE
+}
+
 impl fmt::Display for Lag {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.lacks_positions {
+            return write!(out, "lag not known, because nothing is committed");
+        }
         let records = values::count(self.records, "record");
         if self.unknown > 0 {
             let unknown = self.unknown;
@@ -58,8 +71,8 @@ pub fn behind(ms: i64) -> String {
 #[cfg(test)]
 mod tests {
     use thalweg_client::{
-        DescribedOffset, DescribedTopicOffsets, GroupEpoch, GroupKind, GroupState, LeaderEpoch,
-        Offset, PartitionIndex, TimestampMs, TopicId,
+        DescribedTopicOffsets, GroupEpoch, GroupKind, GroupState, LeaderEpoch, PartitionIndex,
+        TimestampMs, TopicId,
     };
 
     use super::*;
@@ -108,6 +121,8 @@ mod tests {
         );
         assert_eq!(said(&[(5, 0, 0)]), "lag 0 records");
         assert_eq!(said(&[(5, 0, 0), (7, 3, -1)]), "lag 3 records");
+        assert_eq!(said(&[(5, 0, 0), (-1, -1, -1)]), "lag 0 records");
+        assert_eq!(said(&[(-1, -1, -1)]), "lag not known, because nothing is committed");
         let unknown = said(&[(5, 2, 10), (7, -1, -1)]);
         assert_eq!(unknown, "lag at least 2 records; not known for 1 of 2 partitions");
     }

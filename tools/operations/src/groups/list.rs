@@ -27,7 +27,8 @@ pub struct GroupSummary {
     pub kind: &'static str,
     pub members: u32,
     pub status: Option<Status>,
-    /// The lag of all partitions together; null unless it is known for every partition.
+    /// The lag of all partitions together; null unless it is known for every partition with an
+    /// offset.
     pub lag_records: Option<i64>,
     /// The largest lag of any partition in milliseconds; null unless it is known for every
     /// partition.
@@ -96,7 +97,8 @@ fn summary(
 ) -> GroupSummary {
     let status = diagnosed.map(|it| it.status);
     let is_known = status.is_some_and(|status| status != Status::HiddenTopics);
-    let lag = is_known.then(|| Lag::of(group)).filter(|lag| lag.unknown == 0);
+    let lag =
+        is_known.then(|| Lag::of(group)).filter(|lag| lag.unknown == 0 && !lag.lacks_positions);
     GroupSummary {
         group: listed.group,
         state: show::state(listed.state),
@@ -116,18 +118,6 @@ fn missing_note(group: &DescribedGroup) -> String {
     let is_refused =
         group.error.as_ref().is_some_and(|error| error.code == ErrorCode::NotAuthorized);
     String::from(if is_refused { "you may not describe it" } else { "not described" })
-}
-
-/// The status with this name, if a list can show it.
-pub fn parse_status(name: &str) -> Result<Status, String> {
-    let possible = Status::ALL.into_iter().filter(|status| !status.needs_history());
-    let names = possible.map(Status::name).collect::<Vec<_>>().join(", ");
-    match name.parse::<Status>() {
-        Ok(status) if status.needs_history() => Err(format!(
-            "only `thalweg top` and the console watch groups long enough to find {name}; expected one of {names}"
-        )),
-        parsed => parsed.map_err(|_| format!("expected one of {names}")),
-    }
 }
 
 /// The state with this name.

@@ -20,7 +20,7 @@ pub use describe::{
     GroupDescription, GroupMember, GroupPartition, Inspected, TopicPartitions, inspect, is_queue,
 };
 pub use lag::{Lag, behind};
-pub use list::{GroupOrder, GroupSummary, list, parse_state, parse_status};
+pub use list::{GroupOrder, GroupSummary, list, parse_state};
 pub use offsets::{Offsets, committed, offsets};
 pub use position::{moment, offset, reset_position, shift};
 pub use prune::{PruneFilter, Pruning, UnusedGroup};

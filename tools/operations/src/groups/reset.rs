@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
@@ -18,7 +19,7 @@ use super::show;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::results::Warned;
-use crate::values::printable;
+use crate::values::{self, printable};
 use crate::wording::RESET_TOPIC;
 
 /// The number of partitions whose offsets are looked up at a time.
@@ -85,10 +86,16 @@ impl ResetPlan {
         }
         let group = &self.group;
         let members = show::listed(&self.members);
+        let left_ms = |it: &DescribedMember| {
+            u64::from(it.session_timeout_ms).saturating_sub(it.heartbeat_age_ms)
+        };
+        let left =
+            values::age(Duration::from_millis(self.members.iter().map(left_ms).max().unwrap_or(0)));
         Err(Failure::new(
             FailureKind::Refused(ErrorCode::GroupNotEmpty),
             format!(
-                "group {group} has active members: {members}; end them first, then reset: nothing was changed"
+                "group {group} has active members: {members}; end them first, then reset: nothing was changed\n  \
+                 hint: a member that has crashed stays until its session expires, in at most {left}"
             ),
         ))
     }

@@ -1,8 +1,9 @@
 //! The figures of one consumer group or queue: its members, and its position in each partition.
 //!
-//! Combines the coordinator's description with the states of a queue's jobs (`Queues`), the open
-//! transactions (`Holds`), and the rates from earlier samples (`History`).
+//! Combines the coordinator's description with the group's progress and the states of a queue's jobs
+//! (`Queues`), the open transactions (`Holds`), and the rates from earlier samples (`History`).
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use schemars::JsonSchema;
@@ -10,7 +11,8 @@ use serde::Serialize;
 use thalweg_base::GroupPosition;
 use thalweg_client::{
     AssignedTopic, BrokerId, DescribedGroup, DescribedMember, DescribedOffset,
-    DescribedTopicOffsets, LeaderEpoch, LostLocks, Offset, QueueLimit, QueuePartition,
+    DescribedTopicOffsets, GroupKind, GroupProgress, GroupState, LeaderEpoch, LostLocks, Offset,
+    PartitionProgress, QueueLimit, QueuePartition,
 };
 
 use super::history::History;
@@ -29,9 +31,14 @@ pub struct Group {
     pub lag_ms: Option<i64>,
     /// Growth of the lag in records per second.
     pub lag_trend: Option<Rate>,
-    /// The same over a longer time, without the effect of single commits.
     #[serde(skip)]
-    pub steady_trend: Option<Rate>,
+    pub progress: GroupProgress,
+    /// Whether none of the topics to which its members subscribe exists.
+    #[serde(skip)]
+    pub lacks_topics: bool,
+    /// Whether a member waits for the partitions of other members.
+    #[serde(skip)]
+    pub has_waiting_member: bool,
     #[serde(skip)]
     pub written_per_second: Option<Rate>,
     #[serde(skip)]
@@ -67,6 +74,8 @@ pub struct Member {
     pub host: String,
     pub epoch: i32,
     pub heartbeat_age_ms: u64,
+    #[serde(skip)]
+    pub session_timeout_ms: u32,
     pub partitions_owned: usize,
     /// Partitions that it will own once other members have released them.
     pub partitions_target: usize,
@@ -94,11 +103,15 @@ pub struct Followed {
     pub written_per_second: Option<Rate>,
     #[serde(skip)]
     pub read_per_second: Option<Rate>,
-    /// The time for which the partition has had an owner, unread records and the same committed
-    /// offset. In a queue, it has had ready records, and the members have finished nothing in that
-    /// time and the minute before.
+    /// The time without progress, if it is too long for this group.
     #[serde(skip)]
-    pub stalled_ms: Option<i64>,
+    pub stuck_for: Option<Duration>,
+    /// The time from the arrival of records to their commit.
+    #[serde(skip)]
+    pub delay: Option<Duration>,
+    /// The writes that the coordinator has seen.
+    #[serde(skip)]
+    pub written_per_hour: u64,
     /// The instance name of the member, or else its id.
     pub owner: Option<String>,
 }
@@ -118,8 +131,8 @@ pub struct Findings {
     pub transaction_age_ms: Option<u64>,
 }
 
-/// Longer than the 30 s between the commits of Kafka Streams.
-const STALLED_MS_MIN: i64 = 40_000;
+/// The normal age of uncommitted records, if the coordinator is too old to know the group's habits.
+const ASSUMED_DELAY_LIMIT: Duration = Duration::from_mins(2);
 
 impl Group {
     pub(super) fn of(
@@ -129,6 +142,9 @@ impl Group {
         history: &History,
     ) -> Self {
         let queue = queues.get(&it.group);
+        let progress = queues.progress(&it.group).cloned().unwrap_or_else(|| assumed_progress(it));
+        let watched: HashMap<_, _> =
+            progress.partitions.iter().map(|it| ((it.topic, it.partition), it)).collect();
         let partitions: Vec<Followed> = it
             .offsets
             .iter()
@@ -136,7 +152,8 @@ impl Group {
             .map(|(topic, offset)| {
                 let figures =
                     queue.and_then(|queue| queue.partition(topic.topic, offset.partition));
-                Followed::of(it, topic, offset, figures, holds, history)
+                let watched = watched.get(&(topic.topic, offset.partition)).copied();
+                Followed::of(it, topic, offset, figures, watched, holds, history)
             })
             .collect();
         let offsets = || {
@@ -149,7 +166,9 @@ impl Group {
             lag_records: partitions.iter().filter_map(|it| it.lag_records).reduce(|a, b| a + b),
             lag_ms: partitions.iter().filter_map(|it| it.lag_ms).max(),
             lag_trend: sum(partitions.iter().map(|it| it.lag_trend)),
-            steady_trend: history.steady_trend(it),
+            lacks_topics: lacks_topics(it, &progress.missing_topics),
+            has_waiting_member: has_waiting_member(it),
+            progress,
             written_per_second: sum(partitions.iter().map(|it| it.written_per_second)),
             read_per_second: sum(partitions.iter().map(|it| it.read_per_second)),
             commits_per_minute: it.commits_per_minute,
@@ -170,19 +189,41 @@ impl Group {
     /// The greatest known age of an unread record; `None` if the group has a lag whose age is not
     /// known anywhere.
     pub fn age_ms(&self) -> Option<i64> {
-        let lacks_age = |it: &Followed| it.lag_ms.is_none();
+        let lacks_age = |it: &Followed| it.lag_ms.is_none() && !it.lacks_position();
         self.lag_ms.filter(|ms| *ms > 0 || !self.partitions.iter().any(lacks_age))
     }
 
-    /// Whether anybody reads. A worker that receives over HTTP is no member of its queue.
+    /// Whether anybody reads, with or without being a member.
     pub(super) fn has_readers(&self) -> bool {
         self.has_active_readers() || self.queue.is_some_and(|it| it.locked > 0)
     }
 
     /// Like [`Self::has_readers`], but a lock alone does not count, because its worker may be gone.
-    pub(super) fn has_active_readers(&self) -> bool {
-        let is_finishing = self.read_per_second.is_some_and(|rate| rate.tenths() > 0);
-        !self.members.is_empty() || (self.queue.is_some() && is_finishing)
+    pub(super) const fn has_active_readers(&self) -> bool {
+        self.progress.absent_for.is_none()
+    }
+
+    /// Whether nothing but its locks shows that a queue has workers.
+    pub(super) fn has_only_locks(&self) -> bool {
+        self.has_readers() && !self.has_active_readers()
+    }
+
+    /// `queue` or `group`, for sentences.
+    pub(super) const fn noun(&self) -> &'static str {
+        if self.queue.is_some() { "queue" } else { "group" }
+    }
+
+    /// The partitions with records, but without a known position of the group.
+    pub(super) fn without_position(&self) -> usize {
+        self.partitions
+            .iter()
+            .filter(|it| it.lacks_position() && it.high_watermark > Some(0))
+            .count()
+    }
+
+    pub(super) fn owner(&self, partition: &Followed) -> Option<&Member> {
+        let owner = partition.owner.as_ref()?;
+        self.members.iter().find(|member| member.member == *owner)
     }
 
     /// The gravest limit that holds up a queue.
@@ -215,6 +256,29 @@ impl Group {
     }
 }
 
+/// The progress of a group whose coordinator does not watch it.
+fn assumed_progress(group: &DescribedGroup) -> GroupProgress {
+    let mut progress = GroupProgress::default();
+    progress.delay_limit = ASSUMED_DELAY_LIMIT;
+    progress.absent_for =
+        (group.members.is_empty() && group.commits_per_minute == 0).then_some(Duration::ZERO);
+    progress
+}
+
+fn lacks_topics(group: &DescribedGroup, missing: &[String]) -> bool {
+    let mut subscriptions = group.members.iter().map(|member| &member.subscription);
+    !missing.is_empty()
+        && subscriptions
+            .all(|it| it.pattern.is_none() && it.names.iter().all(|name| missing.contains(name)))
+}
+
+/// A classic group rebalances until all members have joined again. In other groups, a new member
+/// owns nothing until partitions are free.
+fn has_waiting_member(group: &DescribedGroup) -> bool {
+    group.state != GroupState::Stable
+        || (group.kind != GroupKind::Classic && group.members.iter().any(|it| it.owned.is_empty()))
+}
+
 impl Member {
     fn of(it: &DescribedMember) -> Self {
         let count = |topics: &[AssignedTopic]| topics.iter().map(|it| it.partitions.len()).sum();
@@ -224,6 +288,7 @@ impl Member {
             host: it.host.clone(),
             epoch: it.epoch.get(),
             heartbeat_age_ms: it.heartbeat_age_ms,
+            session_timeout_ms: it.session_timeout_ms,
             partitions_owned: count(&it.owned),
             partitions_target: count(&it.target),
         }
@@ -241,13 +306,14 @@ impl Followed {
         topic: &DescribedTopicOffsets,
         it: &DescribedOffset,
         queue: Option<&QueuePartition>,
+        watched: Option<&PartitionProgress>,
         holds: &Holds,
         history: &History,
     ) -> Self {
         let known = |number: i64| (number >= 0).then_some(number);
         let owner = group.members.iter().find(|member| member.member == it.owner).map(name);
         let progress = history.progress(group, topic.topic, it.partition);
-        let stalled_ms = history.stalled_ms(group, topic.topic, it.partition);
+        let stuck_for = watched.and_then(|it| it.stuck_for);
         Self {
             topic: topic.name.clone(),
             partition: it.partition.get(),
@@ -261,10 +327,12 @@ impl Followed {
             behind_keys: queue.map_or(0, |queue| {
                 queue.waiting.saturating_sub(queue.limited + behind_transaction(queue, it, holds))
             }),
-            findings: Findings::of(topic, it, queue, holds, stalled_ms >= Some(STALLED_MS_MIN)),
+            findings: Findings::of(topic, it, queue, holds, stuck_for.is_some()),
             written_per_second: progress.map(|it| it.written),
             read_per_second: progress.map(|it| it.read),
-            stalled_ms,
+            stuck_for,
+            delay: watched.and_then(|it| it.delay),
+            written_per_hour: watched.map_or(0, |it| it.written_per_hour),
             owner: owner.or_else(|| (!it.owner.is_empty()).then(|| it.owner.clone())),
         }
     }
@@ -285,10 +353,9 @@ impl Followed {
         self.queue_findings.map_or(0, |it| it.limited_records)
     }
 
-    /// Whether the group has made no progress here for `STALLED_MS_MIN`, although it has a member
-    /// and records to read.
-    pub(super) fn is_stalled(&self) -> bool {
-        self.stalled_ms >= Some(STALLED_MS_MIN)
+    /// Whether the lag is unknown only because the group has no offset here.
+    pub const fn lacks_position(&self) -> bool {
+        self.lag_records.is_none() && self.committed.is_none() && self.high_watermark.is_some()
     }
 }
 

@@ -1,16 +1,12 @@
-//! Keeps the counters of the last samples, to compute rates, the trend of each group's lag, and how
-//! long a group has been *stalled* in a partition: it has a member and records to read, but its
-//! committed offset stands still.
+//! Keeps the counters of the last samples, to compute rates.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use thalweg_client::{DescribedGroup, DescribedTopic, PartitionIndex, TopicId};
 
-use super::queue::Queues;
 use super::rate::Rate;
 use super::sample::Sample;
-use super::trend::Trend;
 
 /// Maximum number of samples that are kept, even with a very short interval.
 const SNAPSHOTS_MAX: usize = 16;
@@ -41,11 +37,8 @@ struct LogCounters {
 /// The position of a group in a partition.
 #[derive(Clone, Copy, Debug)]
 struct Position {
-    committed: i64,
     high_watermark: i64,
     lag_records: i64,
-    /// The time of the first sample of the current stall.
-    stalled_since: Option<Duration>,
 }
 
 /// The samples within the window, oldest first.
@@ -54,13 +47,11 @@ pub(super) struct History {
     /// The period over which rates are computed.
     window: Duration,
     snapshots: VecDeque<CounterSnapshot>,
-    /// By group. A trend needs older samples than the window has.
-    trends: BTreeMap<String, Trend>,
 }
 
 impl History {
     pub(super) const fn new(window: Duration) -> Self {
-        Self { window, snapshots: VecDeque::new(), trends: BTreeMap::new() }
+        Self { window, snapshots: VecDeque::new() }
     }
 
     /// Adds a sample and drops those older than the window.
@@ -73,17 +64,8 @@ impl History {
                 snapshot.logs.insert((topic.id, log.partition), counters);
             }
         }
-        let mut trends = std::mem::take(&mut self.trends);
         for group in sample.groups.iter().flatten() {
-            let positions = self.positions(group, &sample.queues, sample.at);
-            let mut trend = trends.remove(&group.group).unwrap_or_default();
-            trend.add(sample.at, positions.values().map(|it| it.lag_records).sum());
-            self.trends.insert(group.group.clone(), trend);
-            snapshot.positions.insert(group.group.clone(), positions);
-        }
-        // A group whose coordinator has not answered in time keeps its past.
-        if sample.groups.is_err() || !sample.groups_unknown.is_empty() {
-            self.trends.append(&mut trends);
+            snapshot.positions.insert(group.group.clone(), positions(group));
         }
         self.snapshots.push_back(snapshot);
         // Keep the oldest sample until the next one is old enough to cover the window.
@@ -93,47 +75,9 @@ impl History {
         }
     }
 
-    fn positions(
-        &self,
-        group: &DescribedGroup,
-        queues: &Queues,
-        at: Duration,
-    ) -> BTreeMap<PartitionKey, Position> {
-        let queue = queues.get(&group.group);
-        let former = self.snapshots.back().and_then(|it| it.positions.get(&group.group));
-        let mut positions = BTreeMap::new();
-        for topic in &group.offsets {
-            for offset in topic.partitions.iter().filter(|it| it.lag_records >= 0) {
-                let key = (topic.topic, offset.partition);
-                let committed = offset.committed.get();
-                let unmoved =
-                    former.and_then(|it| it.get(&key)).filter(|it| it.committed == committed);
-                let since = unmoved.and_then(|it| it.stalled_since).unwrap_or(at);
-                let could_advance = match queue {
-                    None => offset.lag_records > 0 && !offset.owner.is_empty(),
-                    // Workers own no partition, so a finished record anywhere shows that they work.
-                    Some(queue) => {
-                        let figures = queue.partition(topic.topic, offset.partition);
-                        let is_ready = figures.is_some_and(|it| it.ready > 0);
-                        is_ready && !group.members.is_empty() && !queue.is_advancing()
-                    }
-                };
-                let position = Position {
-                    committed,
-                    high_watermark: offset.high_watermark.get(),
-                    lag_records: offset.lag_records,
-                    stalled_since: could_advance.then_some(since),
-                };
-                positions.insert(key, position);
-            }
-        }
-        positions
-    }
-
     /// Drops the recent samples after an outage: a rate across it would not describe the present.
     pub(super) fn clear(&mut self) {
         self.snapshots.clear();
-        self.trends.values_mut().for_each(Trend::interrupt);
     }
 
     /// Records and bytes per second into a partition; `None` before the second sample.
@@ -167,21 +111,6 @@ impl History {
         })
     }
 
-    pub(super) fn steady_trend(&self, group: &DescribedGroup) -> Option<Rate> {
-        self.trends.get(&group.group)?.rate()
-    }
-
-    pub(super) fn stalled_ms(
-        &self,
-        group: &DescribedGroup,
-        topic: TopicId,
-        partition: PartitionIndex,
-    ) -> Option<i64> {
-        let newest = self.snapshots.back()?;
-        let since = newest.position(group, (topic, partition))?.stalled_since?;
-        i64::try_from(newest.at.saturating_sub(since).as_millis()).ok()
-    }
-
     /// `None` unless two samples have the counter, the newest among them.
     fn ends<T>(&self, value: impl Fn(&CounterSnapshot) -> Option<T>) -> Option<Ends<T>> {
         let newest = self.snapshots.back()?;
@@ -190,6 +119,18 @@ impl History {
             self.snapshots.iter().find_map(|snapshot| Some((snapshot.at, value(snapshot)?)))?;
         (at < newest.at).then(|| Ends { before, now, time: newest.at.saturating_sub(at) })
     }
+}
+
+fn positions(group: &DescribedGroup) -> BTreeMap<PartitionKey, Position> {
+    let mut positions = BTreeMap::new();
+    for topic in &group.offsets {
+        for offset in topic.partitions.iter().filter(|it| it.lag_records >= 0) {
+            let high_watermark = offset.high_watermark.get();
+            let position = Position { high_watermark, lag_records: offset.lag_records };
+            positions.insert((topic.topic, offset.partition), position);
+        }
+    }
+    positions
 }
 
 /// The first and the newest value of a counter within the window, and the time between them.

@@ -1,9 +1,11 @@
 //! Watches a cluster for `thalweg top` and the console: samples, the figures of one moment, and
-//! their course over time. The diagnosis of a group is here too, because it rests on these figures.
+//! their course over time. The diagnosis of a group is here too. It needs only one sample, because the
+//! coordinator watches each group over time.
 //!
 //! Only `poll` sends requests, and `queue` if a disk is full. All other parts are pure: they get
 //! samples and the time as arguments. Never changes anything in the cluster.
 
+mod advice;
 mod diagnosis;
 mod figures;
 mod group;
@@ -17,12 +19,12 @@ mod sentence;
 mod state;
 mod status;
 mod timeline;
-mod trend;
 pub mod unknown;
 
 pub use diagnosis::Diagnosed;
 pub use figures::{Broker, Figures, Partition, Topic, Writes};
 pub use group::{Findings, Followed, Group, Member};
+pub(crate) use queue::correct_lag;
 pub use queue::{QueueRecords, Queues};
 pub use queue_findings::QueueFindings;
 pub use rate::{Rate, short};

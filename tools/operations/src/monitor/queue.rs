@@ -9,13 +9,13 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_base::CONSUMERS_GO_ON;
 use thalweg_client::{
-    Admin, BrokerId, DescribedBroker, DescribedGroup, GroupDetails, LostLocks, PartitionIndex,
-    QueuePartition, TopicId,
+    Admin, BrokerId, DescribedBroker, DescribedGroup, GroupDetails, GroupProgress, LostLocks,
+    Offset, PartitionIndex, QueuePartition, TopicId,
 };
 
 use super::queue_findings::QueueFindings;
 use crate::broker_state::full_directories;
-use crate::values::grouped;
+use crate::values::{grouped, signed_ms};
 
 /// The unfinished records of a queue. They add up to its lag.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
@@ -68,12 +68,14 @@ impl fmt::Display for QueueRecords {
     }
 }
 
-/// The queues among some described groups, and the hidden and former topics of all these groups.
+/// The queues among some described groups, and the progress and the hidden and former topics of
+/// all these groups.
 #[derive(Clone, Debug, Default)]
 pub struct Queues {
     by_name: BTreeMap<String, Queue>,
     hidden_topics: BTreeMap<String, u32>,
     former_topics: BTreeMap<String, Vec<String>>,
+    progress: BTreeMap<String, GroupProgress>,
 }
 
 #[derive(Clone, Debug)]
@@ -89,10 +91,14 @@ pub(super) struct Queue {
 impl Queues {
     /// Separates the descriptions from the figures of those groups that are queues. Removes their
     /// former topics, so that no lag and no diagnosis counts them.
-    pub(crate) fn split(details: Vec<GroupDetails>) -> (Vec<DescribedGroup>, Self) {
+    pub fn split(details: Vec<GroupDetails>) -> (Vec<DescribedGroup>, Self) {
         let mut groups = Vec::new();
         let mut queues = Self::default();
-        for GroupDetails { mut group, queue, hidden_topics, former_topics, .. } in details {
+        for mut details in details {
+            correct_lag(&mut details);
+            let GroupDetails { mut group, queue, hidden_topics, former_topics, progress, .. } =
+                details;
+            queues.progress.extend(progress.map(|progress| (group.group.clone(), progress)));
             if let Some(figures) = queue {
                 let partitions =
                     figures.iter().map(|entry| ((entry.topic, entry.partition), *entry)).collect();
@@ -122,6 +128,11 @@ impl Queues {
     /// The names of the topics that the group has left.
     pub(super) fn former_topics(&self, group: &str) -> Vec<String> {
         self.former_topics.get(group).cloned().unwrap_or_default()
+    }
+
+    /// `None` if the coordinator is of an earlier release.
+    pub(super) fn progress(&self, group: &str) -> Option<&GroupProgress> {
+        self.progress.get(group)
     }
 
     pub(super) fn get(&self, group: &str) -> Option<&Queue> {
@@ -167,6 +178,23 @@ impl Queues {
     }
 }
 
+/// Replaces the lag in partitions without an offset. A description counts it from the start of the
+/// log, but the reader may have begun anywhere.
+pub(crate) fn correct_lag(details: &mut GroupDetails) {
+    if details.queue.is_some() {
+        return;
+    }
+    let watched = details.progress.iter().flat_map(|progress| &progress.partitions);
+    let watched: HashMap<_, _> = watched.map(|it| ((it.topic, it.partition), it)).collect();
+    for topic in &mut details.group.offsets {
+        for offset in topic.partitions.iter_mut().filter(|it| it.committed == Offset::NONE) {
+            let watched = watched.get(&(topic.topic, offset.partition));
+            offset.lag_records = watched.and_then(|it| it.lag_records).map_or(-1, u64::cast_signed);
+            offset.lag_ms = watched.and_then(|it| it.lag_age).map_or(-1, signed_ms);
+        }
+    }
+}
+
 impl Queue {
     /// `None` if the lag in the partition is not known.
     pub(super) fn partition(
@@ -183,10 +211,6 @@ impl Queue {
 
     pub(super) fn findings(&self) -> QueueFindings {
         self.partitions.values().map(QueueFindings::of).sum()
-    }
-
-    pub(super) const fn is_advancing(&self) -> bool {
-        self.is_advancing
     }
 
     fn has_lag(&self) -> bool {

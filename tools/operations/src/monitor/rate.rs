@@ -113,6 +113,15 @@ pub fn short(number: i64) -> String {
     }
 }
 
+/// Formats a number of records an hour in a unit of time that suits it.
+pub(super) fn per_hour(records: u64) -> String {
+    match records {
+        ..600 => format!("{} an hour", values::count(records, "record")),
+        600..36_000 => format!("{} a minute", values::count(records / 60, "record")),
+        _ => format!("{} a second", values::count(records / 3_600, "record")),
+    }
+}
+
 /// The sum of the known values; `None` if there are none.
 pub(super) fn sum(rates: impl Iterator<Item = Option<Rate>>) -> Option<Rate> {
     rates.flatten().fold(None, |sum, one| Some(sum.unwrap_or_default() + one))

@@ -1,5 +1,7 @@
 //! Puts the status of a group into a sentence, with its partition, number or transaction.
 
+use std::time::Duration;
+
 use thalweg_client::{LostLocks, QueueLimit};
 
 use super::group::{Followed, Group};
@@ -11,13 +13,15 @@ use crate::values;
 
 /// `culprit` is the partition that causes the status.
 pub(super) fn sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> String {
-    queue_sentence(group, status).unwrap_or_else(|| general_sentence(group, status, culprit))
+    queue_sentence(group, status, culprit)
+        .or_else(|| reader_sentence(group, status, culprit))
+        .unwrap_or_else(|| general_sentence(group, status, culprit))
 }
 
 fn general_sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> String {
     let name = culprit.map(Followed::name).unwrap_or_default();
     let records = group.queue.unwrap_or_default();
-    let noun = if group.queue.is_some() { "queue" } else { "group" };
+    let noun = group.noun();
     match status {
         Status::FullDisk => format!(
             "The disk of broker {}, which stores the state of the queue, is full",
@@ -61,13 +65,11 @@ fn general_sentence(group: &Group, status: Status, culprit: Option<&Followed>) -
         Status::BeyondEnd => format!("The {noun}'s offset in {name} is beyond the end of the log"),
         Status::NoLeader => format!("Partition {name} has no leader that answers"),
         Status::CaughtUp => format!("The group has read every record{}", scope_clause(group)),
-        Status::NoMembers => "The group is behind, because it has no members".to_owned(),
         Status::Rebalancing => "The group is rebalancing".to_owned(),
         Status::OpenTransaction => {
             let transaction = culprit.map(|it| it.findings.transaction()).unwrap_or_default();
             format!("Partition {name} waits for {transaction}")
         }
-        Status::StuckPartition => format!("Partition {name} is stuck"),
         Status::AtSource => {
             format!("The {noun} has not run here yet, and has the source's offsets")
         }
@@ -78,9 +80,60 @@ fn general_sentence(group: &Group, status: Status, culprit: Option<&Followed>) -
         Status::KeepingUp => format!("The {noun} keeps up"),
         Status::CatchingUp => format!("The {noun} is catching up"),
         Status::HotPartition => format!("Partition {name} is hot"),
-        Status::Behind => format!("The {noun} is behind"),
         Status::SlowConsumers => "The consumers are too slow".to_owned(),
+        _ => format!("The {noun} is behind"),
     }
+}
+
+/// The sentence for a status that concerns the readers and their commits.
+fn reader_sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> Option<String> {
+    let progress = &group.progress;
+    Some(match status {
+        Status::NoCommits => "The group has members, but has never committed an offset".to_owned(),
+        Status::UnknownTopic => missing_sentence(group),
+        Status::Coordinating => format!(
+            "The group only coordinates {} of the protocol \"{}\"",
+            values::count(group.members.len(), "member"),
+            values::printable(&progress.protocol_type)
+        ),
+        Status::SilentMember => {
+            let member = group.owner(culprit?)?;
+            let silence = values::age(Duration::from_millis(member.heartbeat_age_ms));
+            format!(
+                "Member {} has sent no heartbeat for {silence}",
+                values::printable(&member.member)
+            )
+        }
+        Status::Restarting => format!(
+            "The members have restarted {} within {}, without making progress",
+            values::count(progress.restarts, "time"),
+            values::age(progress.restarting_for)
+        ),
+        Status::BetweenRuns => format!(
+            "The {} is read in runs, and usually pauses for {} between them",
+            group.noun(),
+            values::age(progress.usual_pause?)
+        ),
+        Status::NoMembers => match progress.direct_age.map(values::age) {
+            Some(time) => format!(
+                "The group is behind: it has no members, and has committed nothing for {time}"
+            ),
+            None => "The group is behind, because it has no members".to_owned(),
+        },
+        Status::StuckPartition => format!(
+            "Partition {} is stuck: its records have waited for {} without progress",
+            culprit?.name(),
+            values::age(culprit?.stuck_for?)
+        ),
+        _ => return None,
+    })
+}
+
+pub(super) fn missing_sentence(group: &Group) -> String {
+    let missing = &group.progress.missing_topics;
+    let names = values::names(missing.iter().map(|name| values::printable(name)));
+    let verb = if missing.len() == 1 { "does" } else { "do" };
+    format!("Members subscribe to {names}, which {verb} not exist")
 }
 
 pub(super) fn lost_locks_sentence(group: &Group) -> String {
@@ -106,7 +159,7 @@ fn deleted_sentence(group: &Group, culprit: Option<&Followed>) -> String {
 }
 
 /// The sentence for a status that means something else in a queue than in a consumer group.
-fn queue_sentence(group: &Group, status: Status) -> Option<String> {
+fn queue_sentence(group: &Group, status: Status, culprit: Option<&Followed>) -> Option<String> {
     let QueueRecords { ready, locked, .. } = group.queue?;
     Some(match status {
         // The offsets after the start offset include finished records.
@@ -119,9 +172,10 @@ fn queue_sentence(group: &Group, status: Status) -> Option<String> {
         Status::NoMembers => {
             format!("{} ready, but the queue has no workers", with_verb(ready, "is", "are"))
         }
-        Status::StuckPartition => {
-            "Records are ready, but the workers have finished none in the last minute".to_owned()
-        }
+        Status::StuckPartition => format!(
+            "Records are ready, but the workers have finished none for {}",
+            values::age(culprit?.stuck_for?)
+        ),
         Status::Behind | Status::SlowConsumers if locked > 0 && group.commits_per_minute == 0 => {
             let locked = with_verb(locked, "is", "are");
             format!("{locked} locked, but the workers have finished nothing in the last minute")
@@ -140,8 +194,14 @@ fn caught_up_sentence(group: &Group) -> String {
     format!("The queue {pause}has no unfinished records{scope}{}", failures_clause(group))
 }
 
-const fn scope_clause(group: &Group) -> &'static str {
-    if group.hidden_topics > 0 { " in the topics that you may describe" } else { "" }
+fn scope_clause(group: &Group) -> &'static str {
+    if group.hidden_topics > 0 {
+        " in the topics that you may describe"
+    } else if group.without_position() > 0 {
+        " in the partitions where it has an offset"
+    } else {
+        ""
+    }
 }
 
 /// Such as `, but it has 37 dead jobs`; empty without dead and lost jobs.

@@ -37,6 +37,12 @@ pub enum Status {
     IdleLocks,
     LocksExpire,
     Working,
+    NoCommits,
+    UnknownTopic,
+    SilentMember,
+    Restarting,
+    BetweenRuns,
+    Coordinating,
 }
 
 /// The urgency of a status, from harmless to grave.
@@ -50,7 +56,7 @@ pub enum Severity {
 }
 
 impl Status {
-    pub const ALL: [Self; 27] = [
+    pub const ALL: [Self; 33] = [
         Self::RecordsDeleted,
         Self::BeyondEnd,
         Self::NoLeader,
@@ -58,9 +64,12 @@ impl Status {
         Self::Unreadable,
         Self::OpenTransaction,
         Self::StuckPartition,
+        Self::Restarting,
         Self::Paused,
         Self::AtLimit,
         Self::NoMembers,
+        Self::UnknownTopic,
+        Self::SilentMember,
         Self::LocksExpire,
         Self::IdleLocks,
         Self::Unattended,
@@ -75,7 +84,10 @@ impl Status {
         Self::Working,
         Self::KeepingUp,
         Self::CaughtUp,
+        Self::BetweenRuns,
         Self::AtSource,
+        Self::Coordinating,
+        Self::NoCommits,
         Self::NoOffsets,
         Self::HiddenTopics,
     ];
@@ -110,6 +122,12 @@ impl Status {
             Self::IdleLocks => "idle-locks",
             Self::LocksExpire => "locks-expire",
             Self::Working => "working",
+            Self::NoCommits => "no-commits",
+            Self::UnknownTopic => "unknown-topic",
+            Self::SilentMember => "silent-member",
+            Self::Restarting => "restarting",
+            Self::BetweenRuns => "between-runs",
+            Self::Coordinating => "coordinating",
         }
     }
 
@@ -120,6 +138,9 @@ impl Status {
             | Self::CaughtUp
             | Self::KeepingUp
             | Self::Working
+            | Self::NoCommits
+            | Self::BetweenRuns
+            | Self::Coordinating
             | Self::AtSource => Severity::Fine,
             Self::NoMembers
             | Self::Paused
@@ -128,6 +149,8 @@ impl Status {
             | Self::LocksExpire
             | Self::Unattended
             | Self::Rebalancing
+            | Self::UnknownTopic
+            | Self::SilentMember
             | Self::CatchingUp
             | Self::HotPartition
             | Self::Behind
@@ -141,17 +164,9 @@ impl Status {
             | Self::FullDisk
             | Self::Unreadable
             | Self::OpenTransaction
+            | Self::Restarting
             | Self::StuckPartition => Severity::Grave,
         }
-    }
-
-    /// Whether only several samples can show this status. A single description says
-    /// [`Self::Behind`] instead.
-    pub const fn needs_history(self) -> bool {
-        matches!(
-            self,
-            Self::StuckPartition | Self::CatchingUp | Self::HotPartition | Self::SlowConsumers
-        )
     }
 }
 

@@ -41,7 +41,7 @@ pub(super) struct Selection {
     /// Only groups with one of these statuses.
     #[serde(default)]
     #[schemars(inner(pattern(
-        r"^(records-deleted|beyond-end|no-leader|full-disk|unreadable|open-transaction|paused|at-limit|no-members|locks-expire|idle-locks|unattended|rebalancing|unwritten-letters|held-by-key|retrying|behind|working|keeping-up|caught-up|at-source|no-offsets|hidden-topics)$"
+        r"^(records-deleted|beyond-end|no-leader|full-disk|unreadable|open-transaction|stuck-partition|restarting|paused|at-limit|no-members|unknown-topic|silent-member|locks-expire|idle-locks|unattended|rebalancing|unwritten-letters|held-by-key|retrying|hot-partition|slow-consumers|behind|catching-up|working|keeping-up|caught-up|between-runs|at-source|coordinating|no-commits|no-offsets|hidden-topics)$"
     )))]
     status: Vec<String>,
     /// The order of the groups; by default `name`.
@@ -54,7 +54,7 @@ impl Selection {
     }
 
     pub(super) fn statuses(&self) -> Result<Vec<Status>, HttpError> {
-        self.status.iter().map(|name| parsed("status", name, groups::parse_status)).collect()
+        self.status.iter().map(|name| parsed("status", name, str::parse)).collect()
     }
 
     pub(super) fn order(&self) -> GroupOrder {

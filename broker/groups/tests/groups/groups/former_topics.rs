@@ -32,7 +32,7 @@ fn after_departure() -> (Tester, [TopicId; 2]) {
 
 fn in_metrics(tester: &Tester) -> Vec<TopicId> {
     let figures = with_context(&tester.world, tester.now, |it| tester.state.group_figures(it));
-    figures[0].offsets.iter().map(|(at, _)| at.topic).collect()
+    figures[0].offsets.iter().map(|(at, ..)| at.topic).collect()
 }
 
 /// Lets time pass without a tick, so that no session ends.

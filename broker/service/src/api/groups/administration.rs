@@ -112,6 +112,15 @@ fn withhold_topics(view: &View, group: &mut DescribedGroup) -> Result<(), Failur
     group.hidden_topics = hidden.len();
     let shown: BTreeSet<_> = group.offsets.iter().map(|offset| offset.partition.topic).collect();
     group.former_topics.retain(|topic| shown.contains(topic));
+    group.missing_topics.retain(|name| view.shows(name));
+    if let Some(progress) = &mut group.progress {
+        progress.partitions.retain(|partition| shown.contains(&partition.topic));
+        if group.hidden_topics > 0 {
+            // These figures include the hidden topics.
+            progress.growth_per_hour = None;
+            progress.uncommitted_records = 0;
+        }
+    }
     Ok(())
 }
 

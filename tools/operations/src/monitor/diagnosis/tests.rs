@@ -1,30 +1,42 @@
-use super::*;
-use crate::monitor::group::{Findings, Member};
+use thalweg_client::QueueLimit;
 
-fn per_second(records: i64) -> Rate {
-    Rate::of(records, Duration::from_secs(1))
+use super::*;
+use crate::monitor::group::Findings;
+
+const STUCK: Option<Duration> = Some(Duration::from_secs(90));
+
+/// Takes away the members, and every other sign of a reader.
+fn abandoned(mut group: Group) -> Group {
+    group.members.clear();
+    group.state = GroupState::Empty.name();
+    group.progress.absent_for = Some(Duration::ZERO);
+    group
 }
 
 /// A stable group with one member, whose lag grows. Each partition is given by its lag and its
 /// writes per second, and has old timestamps.
-fn group(partitions: &[(i64, i64)]) -> Group {
-    let followed = |(partition, &(lag, writes))| Followed {
+fn group(partitions: &[(i64, u64)]) -> Group {
+    let followed = |(partition, &(lag, writes)): (i32, &(i64, u64))| Followed {
         topic: "events".to_owned(),
         partition,
+        committed: Some(1),
         lag_records: Some(lag),
         lag_ms: Some(3_600_000),
-        written_per_second: Some(per_second(writes)),
-        stalled_ms: Some(4_000),
+        written_per_hour: writes * 3_600,
+        written_per_second: Some(Rate::from_tenths(writes.cast_signed() * 10)),
+        owner: Some(String::new()),
         ..Followed::default()
     };
-    Group {
+    let mut group = Group {
         state: GroupState::Stable.name(),
         lag_records: Some(partitions.iter().map(|(lag, _)| lag).sum()),
-        steady_trend: Some(per_second(10)),
-        members: vec![Member::default()],
+        members: vec![Member { session_timeout_ms: 45_000, ..Member::default() }],
         partitions: (0..).zip(partitions).map(followed).collect(),
         ..Group::default()
-    }
+    };
+    group.progress.delay_limit = Duration::from_secs(20);
+    group.progress.growth_per_hour = Some(36_000);
+    group
 }
 
 fn held(age_ms: u64) -> Findings {
@@ -45,24 +57,29 @@ fn each_status_hides_the_later_ones() {
     check(&group, Status::SlowConsumers, None);
     group.partitions[1].lag_records = Some(5_000);
     check(&group, Status::SlowConsumers, None);
-    group.steady_trend = None;
-    check(&group, Status::Behind, None);
-    group.partitions[1].written_per_second = Some(per_second(50));
+    group.partitions[1].written_per_hour *= 5;
     check(&group, Status::HotPartition, Some(1));
-    group.steady_trend = Some(per_second(-100));
+    group.progress.growth_per_hour = None;
+    check(&group, Status::Behind, None);
+    group.progress.growth_per_hour = Some(-100);
     check(&group, Status::CatchingUp, None);
     for partition in &mut group.partitions {
         partition.lag_ms = Some(3_000);
     }
     check(&group, Status::KeepingUp, None);
-    group.partitions[2].stalled_ms = Some(40_000);
+    group.partitions[2].stuck_for = STUCK;
     check(&group, Status::StuckPartition, Some(2));
     group.partitions[0].findings = held(60_000);
     check(&group, Status::OpenTransaction, Some(0));
     group.state = GroupState::Reconciling.name();
     check(&group, Status::Rebalancing, None);
-    group.members.clear();
+    group.progress.restarts = 3;
+    check(&group, Status::StuckPartition, Some(2));
+    group = abandoned(group);
     check(&group, Status::NoMembers, None);
+    group.progress.usual_pause = Some(Duration::from_hours(1));
+    check(&group, Status::BetweenRuns, None);
+    group.progress.restarts = 0;
     for partition in &mut group.partitions {
         partition.lag_records = Some(0);
     }
@@ -81,7 +98,9 @@ fn each_status_hides_the_later_ones() {
 
 #[test]
 fn old_timestamps_alone_do_not_make_a_group_slow() {
-    check(&group(&[(50, 10), (0, 0)]), Status::KeepingUp, None);
+    let mut group = group(&[(50, 10), (0, 0)]);
+    group.partitions[0].delay = Some(Duration::from_secs(5));
+    check(&group, Status::KeepingUp, None);
 }
 
 #[test]
@@ -100,7 +119,7 @@ fn member_is_not_blamed_for_a_transaction() {
     let waiting = |findings| {
         let mut group = group(&[(100, 0)]);
         group.partitions[0].findings = findings;
-        group.partitions[0].stalled_ms = Some(90_000);
+        group.partitions[0].stuck_for = STUCK;
         Diagnosed::of(group).diagnosis
     };
     assert_eq!(waiting(held(200)), "The group keeps up");
@@ -113,18 +132,37 @@ fn member_is_not_blamed_for_a_transaction() {
 }
 
 #[test]
-fn remaining_time_follows_the_trend() {
-    let shrinking = Group { steady_trend: Some(per_second(-100)), ..group(&[(6_200, 10)]) };
-    assert_eq!(Diagnosed::of(shrinking).remaining_ms(), Some(62_000));
-    assert_eq!(Diagnosed::of(group(&[(6_200, 10)])).remaining_ms(), None);
+fn advice_shows_the_figures_of_a_trend() {
+    let advice = |growth| {
+        let mut group = group(&[(6_200, 20)]);
+        group.progress.growth_per_hour = Some(growth);
+        Diagnosed::of(group).advice().unwrap()
+    };
+    assert_eq!(
+        advice(-1_800_000),
+        "Its lag shrinks by 500 records a second. At this pace, it is gone in 12.0 s."
+    );
+    assert!(advice(1_200).starts_with(
+        "Producers write 20 records a second, and the lag grows by 20 records a minute."
+    ));
+}
+
+#[test]
+fn silent_owner_is_named_sooner_if_a_member_waits() {
+    let mut group = group(&[(600, 10)]);
+    group.members[0].heartbeat_age_ms = 10_000;
+    check(&group, Status::SlowConsumers, None);
+    group.has_waiting_member = true;
+    check(&group, Status::SilentMember, Some(0));
+    assert!(Diagnosed::of(group).advice().unwrap().contains("session expires in 35.0 s"));
 }
 
 #[test]
 fn trouble_sorts_by_severity_and_then_by_records() {
-    let abandoned = |lag| Group { members: Vec::new(), ..group(&[(lag, 0)]) };
-    let mut deleted = abandoned(0);
+    let left = |lag| abandoned(group(&[(lag, 0)]));
+    let mut deleted = left(0);
     deleted.partitions[0].findings.deleted_records = 9;
-    let sorted = [deleted, group(&[(44_168, 1)]), abandoned(15), abandoned(3), group(&[(50, 10)])];
+    let sorted = [deleted, group(&[(44_168, 1)]), left(15), left(3), group(&[(0, 10)])];
     assert!(sorted.map(|it| Diagnosed::of(it).trouble()).is_sorted_by(|a, b| a < b));
 }
 
@@ -195,25 +233,20 @@ fn recent_records_may_wait_in_a_working_queue() {
 
 #[test]
 fn queue_needs_workers_only_for_ready_records() {
-    let empty =
-        |counts| Group { members: Vec::new(), state: GroupState::Empty.name(), ..queue(counts) };
-    check(&empty([5, 0, 0, 0, 0]), Status::NoMembers, None);
-    check(&empty([0, 0, 5, 0, 0]), Status::Retrying, Some(1));
-    let finishing = Group { read_per_second: Some(per_second(3)), ..empty([5, 0, 0, 0, 0]) };
-    check(&finishing, Status::SlowConsumers, None);
+    check(&abandoned(queue([5, 0, 0, 0, 0])), Status::NoMembers, None);
+    check(&abandoned(queue([0, 0, 5, 0, 0])), Status::Retrying, Some(1));
+    check(&Group { members: Vec::new(), ..queue([5, 0, 0, 0, 0]) }, Status::SlowConsumers, None);
 }
 
 #[test]
 fn locks_alone_are_no_slow_workers() {
-    let abandoned =
-        || Group { members: Vec::new(), commits_per_minute: 0, ..queue([4, 1, 0, 0, 0]) };
-    check(&abandoned(), Status::IdleLocks, None);
+    let locked =
+        |commits_per_minute| Group { commits_per_minute, ..abandoned(queue([4, 1, 0, 0, 0])) };
+    check(&locked(0), Status::IdleLocks, None);
     // The workers may just have left.
-    let young = Diagnosed::of(Group { commits_per_minute: 1, ..abandoned() });
+    let young = Diagnosed::of(locked(1));
     assert_eq!(young.status, Status::Behind);
     assert!(young.advice().unwrap().contains("no members"));
-    let finishing = Group { read_per_second: Some(per_second(3)), ..abandoned() };
-    check(&finishing, Status::SlowConsumers, None);
 }
 
 /// Gives each partition of a queue its findings.
@@ -233,7 +266,7 @@ fn limited(limit: QueueLimit, limited_records: u64) -> QueueFindings {
 fn each_limit_has_its_own_sentence_and_remedy() {
     let mut sentences = std::collections::BTreeSet::new();
     for limit in QueueLimit::ALL {
-        let without_workers = Group { members: Vec::new(), ..queue([3, 0, 9, 500, 0]) };
+        let without_workers = abandoned(queue([3, 0, 9, 500, 0]));
         let found =
             with_findings(without_workers, [QueueFindings::default(), limited(*limit, 500)]);
         assert!(found.diagnosis.contains("500 records"), "{}", found.diagnosis);
@@ -290,7 +323,7 @@ fn far_delay_does_not_make_a_queue_slow() {
 #[test]
 fn graver_trouble_of_a_queue_hides_its_keys() {
     let mut queue = queue([2, 0, 1, 900, 0]);
-    queue.partitions[1].stalled_ms = Some(40_000);
+    queue.partitions[1].stuck_for = STUCK;
     check(&queue, Status::StuckPartition, Some(1));
     queue.partitions[1].findings = held(60_000);
     check(&queue, Status::OpenTransaction, Some(1));
@@ -301,7 +334,7 @@ fn graver_trouble_of_a_queue_hides_its_keys() {
 #[test]
 fn queue_has_no_hot_partition() {
     let mut queue = queue([5_000, 1, 0, 0, 0]);
-    queue.partitions[1].written_per_second = Some(per_second(50));
+    queue.partitions[1].written_per_hour = 50_000;
     check(&queue, Status::SlowConsumers, None);
 }
 

@@ -15,7 +15,7 @@ use super::{Http, line, publish_numbers};
 use crate::cli::transactions::OpenProduce;
 
 /// A broker with the topic `events` of one partition, whose metrics follow the groups quickly.
-fn started() -> (TempDir, Broker, Http) {
+pub(super) fn started() -> (TempDir, Broker, Http) {
     let folder = tempfile::tempdir().unwrap();
     let settings = ["groups.lag_interval_ms=20", "groups.offsets_partitions=1"];
     let broker = Broker::start_set(&folder.path().join("data"), &settings, &[]);
@@ -24,13 +24,13 @@ fn started() -> (TempDir, Broker, Http) {
     (folder, broker, http)
 }
 
-fn commit(http: &Http, group: &str, offset: i64) {
+pub(super) fn commit(http: &Http, group: &str, offset: i64) {
     let offsets = json!({ "offsets": [{ "topic": "events", "partition": 0, "offset": offset }] });
     http.json("PUT", &format!("/v1/groups/{group}/offsets"), &offsets).good();
 }
 
-/// Kafka's protocol accepts an offset beyond the end of the log.
-fn commit_beyond_end(broker: &Broker, group: &str, offset: i64) {
+/// Commits without being a member. Kafka's protocol accepts an offset beyond the end of the log.
+pub(super) fn commit_as_kafka(broker: &Broker, group: &str, offset: i64) {
     let partition = CommitPartition { committed_offset: Offset::new(offset), ..Default::default() };
     let name = "events".to_owned();
     let partitions = vec![partition];
@@ -43,11 +43,11 @@ fn commit_beyond_end(broker: &Broker, group: &str, offset: i64) {
     });
 }
 
-fn printed(broker: &Broker, words: &str) -> Value {
+pub(super) fn printed(broker: &Broker, words: &str) -> Value {
     line(broker, &format!("{words} --output json")).good().json()
 }
 
-fn await_metric(http: &Http, name: &str, group: &str, value: i64) {
+pub(super) fn await_metric(http: &Http, name: &str, group: &str, value: i64) {
     let wanted = format!("thalweg_group_{name}{{group=\"{group}\"}} {value}");
     until_blocking(&wanted, || http.get("/metrics").text().lines().any(|line| line == wanted));
 }
@@ -95,7 +95,7 @@ fn offset_beyond_the_end_is_reported() {
     publish_numbers(&broker, 5);
     commit(&http, "g", 5);
     assert_eq!(printed(&broker, "group describe g")["status"], "caught-up");
-    commit_beyond_end(&broker, "g", 6);
+    commit_as_kafka(&broker, "g", 6);
     assert_eq!(printed(&broker, "group describe g")["status"], "beyond-end");
     let page = await_note(&broker, &http, "beyond the log end");
     assert_eq!(attributes(&page, "data-cause"), ["beyond-end"]);
@@ -152,7 +152,7 @@ fn groups_are_sorted_by_trouble_and_filtered_by_status() {
     for (group, offset) in [("a-fine", 100), ("b-near", 97), ("c-far", 10)] {
         commit(&http, group, offset);
     }
-    commit_beyond_end(&broker, "d-beyond", 101);
+    commit_as_kafka(&broker, "d-beyond", 101);
     let listed = printed(&broker, "group list");
     assert_eq!(names(&listed), ["a-fine", "b-near", "c-far", "d-beyond"]);
     assert_eq!(listed[2]["lag_records"], 90);
@@ -170,7 +170,7 @@ fn groups_are_sorted_by_trouble_and_filtered_by_status() {
     until_blocking("the console has sampled all groups", || rows("/groups") == links);
     assert_eq!(rows("/groups?status=no-members"), links[1..3]);
     http.get("/groups?status=tired").failed(400, &["no-members"]);
-    http.get("/v1/groups?status=slow-consumers").failed(400, &["thalweg top"]);
+    assert_eq!(http.get("/v1/groups?status=slow-consumers").good().json(), json!([]));
     line(&broker, "group list --status tired").failed(2, &["records-deleted"]);
 }
 

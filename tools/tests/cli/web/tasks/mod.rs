@@ -11,6 +11,7 @@ mod listing;
 mod overview;
 pub mod problems;
 mod queues;
+mod readers;
 mod records;
 mod rights;
 mod topics;

@@ -13,7 +13,7 @@ use crate::pages::viewer::Viewer;
 struct Reader<'a> {
     group: &'a Diagnosed,
     partitions: usize,
-    /// `None` unless it is known for each partition.
+    /// `None` unless it is known for each partition with a position.
     lag_records: Option<i64>,
     lag_ms: Option<i64>,
 }
@@ -21,10 +21,11 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     fn of(group: &'a Diagnosed, topic: &str) -> Option<Self> {
         let read: Vec<_> = group.partitions.iter().filter(|it| it.topic == topic).collect();
+        let lags = read.iter().filter(|it| !it.lacks_position()).map(|it| it.lag_records);
         (!read.is_empty()).then(|| Self {
             group,
             partitions: read.len(),
-            lag_records: read.iter().map(|it| it.lag_records).sum(),
+            lag_records: lags.reduce(|sum, lag| Some(sum? + lag?)).flatten(),
             lag_ms: read.iter().filter_map(|it| it.lag_ms).max(),
         })
     }

@@ -1,0 +1,67 @@
+//! Keeps the past of each group whose coordinator this broker is.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use thalweg_foundation::MutexExt;
+use thalweg_groups::{GroupFigures, GroupObservation, GroupReaders, GroupWatch, Name};
+use thalweg_protocol::TimestampMs;
+use thalweg_protocol::native::DescribedProgress;
+
+use crate::base::Monotonic;
+
+/// The most ended groups whose past is kept in case that they restart. Others are forgotten.
+const ENDED_MAX: usize = 1_000;
+
+/// The time for which the past of a group is kept while its shard does not respond.
+const UNSEEN_MAX: Duration = Duration::from_mins(10);
+
+/// Each watch, with the time at which its group was last seen.
+#[derive(Debug, Default)]
+pub(super) struct Watches(Mutex<HashMap<Name, (GroupWatch, Monotonic)>>);
+
+impl Watches {
+    /// Adds an observation to the past of a group, and returns the group's progress.
+    pub(super) fn observe(&self, group: &Name, seen: &GroupObservation<'_>) -> DescribedProgress {
+        let mut watches = self.0.locked();
+        let (watch, last_seen) = watches.entry(Name::clone(group)).or_default();
+        *last_seen = seen.now;
+        watch.observe(seen);
+        watch.report(seen)
+    }
+
+    pub(super) fn report(&self, group: &str, seen: &GroupObservation<'_>) -> DescribedProgress {
+        match self.0.locked().get(group) {
+            Some((watch, _)) => watch.report(seen),
+            None => GroupWatch::default().report(seen),
+        }
+    }
+
+    /// Forgets the groups that have ended or moved. `is_whole`: whether all shards have responded.
+    /// Returns the progress of the ended groups whose members keep restarting.
+    pub(super) fn end_round(
+        &self,
+        groups: &[GroupFigures],
+        is_whole: bool,
+        now: Monotonic,
+        wall: TimestampMs,
+    ) -> Vec<(Name, DescribedProgress)> {
+        let present: HashSet<&Name> = groups.iter().map(|group| &group.group).collect();
+        let nothing = GroupObservation { now, wall, readers: &GroupReaders::NONE, partitions: &[] };
+        let mut ended = Vec::new();
+        self.0.locked().retain(|name, (watch, last_seen)| {
+            if present.contains(name) || (!is_whole && now.since(*last_seen) <= UNSEEN_MAX) {
+                return true;
+            }
+            watch.observe(&nothing);
+            let is_kept = watch.awaits_restart(now) && ended.len() < ENDED_MAX;
+            if is_kept {
+                ended.push((Name::clone(name), watch.report(&nothing)));
+            }
+            is_kept
+        });
+        ended.retain(|(_, progress)| progress.restarts > 0);
+        ended
+    }
+}
