@@ -8,7 +8,7 @@
 # run the pods' processes. Everything runs in new namespaces for network and processes, and ends with the script.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-PATH=$PATH:/usr/sbin:/sbin:$PWD/target/programs
+PATH=$PWD/target/programs:$PATH:/usr/sbin:/sbin
 
 if [ $$ != 1 ]; then
     {

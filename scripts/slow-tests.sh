@@ -74,7 +74,7 @@ while read -r reason; do
 done < <(cut -f 1 <<<"$reasons" | sort -u)
 
 status=0
-PATH=$PATH:$PWD/target/programs
+PATH=$PWD/target/programs:$PATH
 scripts/run-tests.sh --ignored --exact "${skips[@]}" "${names[@]}" || status=$?
 if [ -z "$left_out" ]; then
     echo "No test was left out."
