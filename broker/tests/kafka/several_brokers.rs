@@ -26,7 +26,7 @@ use crate::kafka::groups::{Member, commit, offset_fetch};
 
 /// The controller comes last, so that it is dropped last: the other broker sends it a request when
 /// it stops.
-async fn start() -> [Fixture; 2] {
+pub async fn start() -> [Fixture; 2] {
     let controller = Fixture::start_with(|config| config.groups.offsets_partitions = 1);
     let port = controller.broker().addresses()[0].port();
     let other = Fixture::start_with(|config| {
@@ -44,7 +44,7 @@ pub fn id(fixture: &Fixture) -> BrokerId {
 }
 
 /// Waits until all brokers know the topic.
-async fn until_known(brokers: &[Fixture], topic: &str) {
+pub async fn until_known(brokers: &[Fixture], topic: &str) {
     let knows = |it: &Fixture| it.broker().cluster().unwrap().1.topic_named(topic).is_some();
     until("all brokers know the topic", || brokers.iter().all(knows)).await;
 }

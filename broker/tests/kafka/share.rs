@@ -2,7 +2,7 @@
 //! and offsets.
 
 use thalweg_broker::base::ByteSize;
-use thalweg_client::{CommitOffset, NewQueue};
+use thalweg_client::{CommitOffset, NewQueue, NewTopic};
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::alter_share_group_offsets::{
@@ -30,11 +30,12 @@ use thalweg_protocol::kafka::share_group_describe::ShareGroupDescribeRequest;
 use thalweg_protocol::kafka::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
-use thalweg_protocol::{MemberEpoch, Offset, PartitionIndex, TopicId};
+use thalweg_protocol::{BrokerId, MemberEpoch, Offset, PartitionIndex, TopicId};
 use thalweg_test::internal::one_broker::{Fixture, create, within};
 
 use crate::kafka::client::KafkaClient;
 use crate::kafka::data::batch;
+use crate::kafka::several_brokers;
 
 const GROUP_RESOURCE: i8 = 32;
 const ACCEPT: i8 = 1;
@@ -59,6 +60,7 @@ struct Member {
     group: &'static str,
     id: &'static str,
     topic: TopicId,
+    partition: PartitionIndex,
     /// The epoch of the next request in its session.
     epoch: i32,
 }
@@ -67,7 +69,7 @@ impl Member {
     async fn new(fixture: &Fixture, group: &'static str, id: &'static str) -> Self {
         let mut client = KafkaClient::connect(fixture).await;
         let topic = client.topic(12, "t").await.topic_id;
-        Self { client, group, id, topic, epoch: 0 }
+        Self { client, group, id, topic, partition: PartitionIndex::new(0), epoch: 0 }
     }
 
     async fn heartbeat(&mut self, member_epoch: MemberEpoch) -> ShareGroupHeartbeatResponse {
@@ -88,8 +90,7 @@ impl Member {
             acknowledge_types: types.to_vec(),
         };
         let acknowledgement_batches = batches.iter().map(batch).collect();
-        let partition =
-            SharePartition { partition_index: PartitionIndex::new(0), acknowledgement_batches };
+        let partition = SharePartition { partition_index: self.partition, acknowledgement_batches };
         vec![ShareTopic { topic_id: self.topic, partitions: vec![partition] }]
     }
 
@@ -432,4 +433,52 @@ async fn response_without_memory_spends_no_attempt() {
         () = receive => {}
         () = await_returns(4) => {}
     }
+}
+
+#[tokio::test]
+#[ignore = "slow: jobs must wait for two seconds"]
+async fn idle_member_takes_the_jobs_of_a_busy_member() {
+    let brokers = several_brokers::start().await;
+    let broker = |id: BrokerId| brokers.iter().find(|it| several_brokers::id(it) == id).unwrap();
+    let client = brokers[0].client();
+    let admin = client.admin();
+    within(admin.create_topic(NewTopic::new("t").partitions(2).replication_factor(1)))
+        .await
+        .unwrap();
+    several_brokers::until_known(&brokers, "t").await;
+    within(admin.create_queue(NewQueue::new("q").topic("t"))).await.unwrap();
+    let partitions = within(admin.describe_topic("t")).await.unwrap().partitions;
+    let [busy_leader, idle_leader] = [0, 1].map(|index| partitions[index].leader);
+    let coordinator = broker(within(admin.find_coordinator("q")).await.unwrap().broker);
+    // The members get their leaders in the order of their ids.
+    let [busy_id, idle_id] = if busy_leader < idle_leader { ["a", "b"] } else { ["b", "a"] };
+
+    let mut producer = KafkaClient::connect(broker(busy_leader)).await;
+    producer.produce(9, "t", batch(&["slow"])).await;
+    let mut busy = Member::new(broker(busy_leader), "q", busy_id).await;
+    assert_eq!(busy.acquire(1, &[]).await, [(0, 0, 1)]);
+    producer.produce(9, "t", batch(&["quick"])).await;
+
+    let mut idle = Member::new(broker(idle_leader), "q", idle_id).await;
+    idle.partition = PartitionIndex::new(1);
+    let mut heartbeats = Vec::new();
+    for id in [busy_id, idle_id] {
+        heartbeats.push((Member::new(coordinator, "q", id).await, MemberEpoch::JOIN));
+    }
+    until_async("the idle member gets the other partition", async || {
+        let fetch = ShareFetchRequest { max_wait_ms: 100, ..idle.fetch_request(1, &[]) };
+        idle.client.call(2, &fetch).await;
+        let mut assigned = Vec::new();
+        for (member, epoch) in &mut heartbeats {
+            let response = member.heartbeat(*epoch).await;
+            assert!(response.heartbeat_interval_ms <= 2_000, "{response:?}");
+            *epoch = response.member_epoch;
+            let topics = response.assignment.unwrap().topic_partitions;
+            assigned.extend(topics.into_iter().map(|topic| topic.partitions));
+        }
+        assigned == [[busy.partition], [busy.partition]]
+    })
+    .await;
+    let mut lent = Member::new(broker(busy_leader), "q", idle_id).await;
+    assert_eq!(lent.acquire(1, &[]).await, [(1, 1, 1)]);
 }
