@@ -161,6 +161,10 @@ impl Lag {
         group
     }
 
+    pub(super) fn remembers_groups(&self) -> bool {
+        !self.watches.is_empty()
+    }
+
     fn settings(&self, group: &str) -> GroupSettings {
         GroupSettings::of(self.metadata.image().group_configs().of(group))
     }

@@ -378,7 +378,6 @@ impl Coordinator {
     /// Updates the metrics of all groups and transactions periodically, and wakes the queues that
     /// have work without a worker. Shards that are loading or busy are left out.
     async fn run_periodically(self, series: Arc<GroupSeries>, interval: Duration) {
-        let mut had_shards = false;
         loop {
             tokio::time::sleep(interval).await;
             let asked = self.router.each_shard(|shard| {
@@ -401,12 +400,11 @@ impl Coordinator {
                 all.oldest = all.oldest.max(figures.transactions.oldest);
             }
             self.transaction_metrics().show(all.ids, all.open, all.oldest);
-            // The round after the loss of the last shard removes the series of its groups.
-            if has_shards || had_shards {
+            // The rounds after the loss of the last shard remove the series of its groups.
+            if has_shards || self.lag.remembers_groups() {
                 let wakes = self.lag.show(groups, is_whole, Arc::clone(&series)).await;
                 wake_leaders(&self.calls, wakes).await;
             }
-            had_shards = has_shards;
         }
     }
 }

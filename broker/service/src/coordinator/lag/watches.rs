@@ -31,6 +31,10 @@ impl Watches {
         watch.report(seen)
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.locked().is_empty()
+    }
+
     pub(super) fn report(&self, group: &str, seen: &GroupObservation<'_>) -> DescribedProgress {
         match self.0.locked().get(group) {
             Some((watch, _)) => watch.report(seen),
