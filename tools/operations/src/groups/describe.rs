@@ -6,8 +6,8 @@ use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
-    Admin, AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset, DescribedTopicOffsets,
-    ErrorCode,
+    Admin, AdminError, AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset,
+    DescribedTopicOffsets, ErrorCode,
 };
 use tokio::time::timeout;
 
@@ -55,7 +55,7 @@ impl Inspected {
 /// Describes and diagnoses a group of any kind.
 pub fn inspect<'a>(admin: &'a Admin, name: &'a str) -> BoxFuture<'a, Result<Inspected, Failure>> {
     Box::pin(async move {
-        let mut details = admin.describe_group_or_queue(name).await?;
+        let mut details = admin.describe_group_or_queue(name).await.map_err(with_topic_hint)?;
         correct_lag(&mut details);
         let group = details.group.clone();
         let is_queue = details.queue.is_some();
@@ -67,6 +67,15 @@ pub fn inspect<'a>(admin: &'a Admin, name: &'a str) -> BoxFuture<'a, Result<Insp
         let lag = Lag::of(read);
         Ok(Inspected { group, lag, diagnosed, settings })
     })
+}
+
+/// librdkafka does not join its group while its topic is misspelt.
+fn with_topic_hint(error: AdminError) -> Failure {
+    if error.code() != Some(ErrorCode::UnknownGroup) {
+        return error.into();
+    }
+    let hint = "some consumers join only once their topic exists, so check its spelling";
+    Failure::from(error).map_text(|text| format!("{text}; {hint}"))
 }
 
 /// False for a group of another kind, and for an unknown group.

@@ -269,7 +269,7 @@ pub(super) fn remarks(group: &Group, status: Status) -> Vec<String> {
     if !group.progress.missing_topics.is_empty() && status != Status::UnknownTopic {
         remarks.push(format!("{}. {TOPICS_REMEDY}", missing_sentence(group)));
     }
-    if group.without_position() > 0 && status != Status::NoCommits {
+    if group.without_position() > 0 && group.lag_records.is_some() {
         remarks.push(format!(
             "The lag leaves out {} without a committed offset, where `auto.offset.reset` decides where the group begins.",
             count(group.without_position(), "partition")

@@ -190,11 +190,12 @@ fn cause<'a>(group: &'a Group, partitions: &[&'a Followed]) -> Option<StatusCaus
     let held = all().filter(|it| it.findings.is_held && !is_recent(it, RECENT_MAX));
     let stuck = all().filter(|it| it.stuck_for.is_some() && !it.findings.is_held);
     let stuck = stuck.max_by_key(|it| it.stuck_for).map(|it| (Status::StuckPartition, Some(it)));
-    // Between two samples of the console, a busy group must not switch its status.
+    // A busy group keeps its status, also right after a commit.
     let is_busy =
         group.has_readers() && all().any(|it| it.written_per_second > Some(Rate::default()));
     let is_drained = group.queue.is_some_and(|it| it.ready == 0);
     let has_owners = group.queue.is_none() && !group.members.is_empty();
+    let silent = silent_owner(group, partitions).filter(|_| has_lag || group.has_waiting_member);
     Some(if let Some(worst) = deleted.max_by_key(|it| it.findings.deleted_records) {
         (Status::RecordsDeleted, Some(worst))
     } else if let Some(beyond) = all().find(|it| it.findings.is_beyond_end) {
@@ -202,7 +203,7 @@ fn cause<'a>(group: &'a Group, partitions: &[&'a Followed]) -> Option<StatusCaus
     } else if let Some(unknown) = all().find(|it| it.lag_records.is_none() && !it.lacks_position())
     {
         (Status::NoLeader, Some(unknown))
-    } else if !has_lag && !is_busy {
+    } else if !has_lag && !is_busy && silent.is_none() {
         (Status::CaughtUp, None)
     } else if group.full_broker.is_some() {
         (Status::FullDisk, None)
@@ -215,7 +216,7 @@ fn cause<'a>(group: &'a Group, partitions: &[&'a Followed]) -> Option<StatusCaus
         (Status::LocksExpire, None)
     } else if has_lag && group.progress.restarts > 0 {
         stuck.unwrap_or((Status::Restarting, None))
-    } else if let Some(silent) = silent_owner(group, partitions).filter(|_| has_lag) {
+    } else if let Some(silent) = silent {
         silent
     } else if has_lag && has_owners && group.state != GroupState::Stable.name() {
         (Status::Rebalancing, None)

@@ -154,6 +154,8 @@ fn silent_owner_is_named_sooner_if_a_member_waits() {
     check(&group, Status::SlowConsumers, None);
     group.has_waiting_member = true;
     check(&group, Status::SilentMember, Some(0));
+    group.partitions[0].lag_records = Some(0);
+    group.partitions[0].written_per_second = None;
     assert!(Diagnosed::of(group).advice().unwrap().contains("session expires in 35.0 s"));
 }
 
