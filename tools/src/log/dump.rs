@@ -311,6 +311,7 @@ fn checkpoint_name(path: &Path) -> &'static str {
     match path.file_stem().and_then(|stem| stem.to_str()) {
         Some("boot") => "boot checkpoint",
         Some("clock") => "clock checkpoint",
+        Some("files") => "checkpoint of the journal's files",
         Some("journal") => "journal checkpoint",
         Some("lost-frame") => "checkpoint of lost frames",
         Some("metadata") => "metadata checkpoint",

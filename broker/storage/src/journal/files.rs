@@ -1,13 +1,13 @@
 //! The files of a journal: `journal/000.journal` and so on. Their numbers say nothing about the
 //! order of their frames.
 
-use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fmt, io};
 
 use super::checkpoint::JOURNAL_CHECKPOINT_FILE;
-use super::frame::{FrameEncoder, FrameNumber, JournalId};
+use super::frame::{FRAME_HEADER_BYTES, FrameEncoder, FrameHeader, FrameNumber, JournalId};
 use crate::fs::{AlignedBuffer, File, FileSystem};
 
 pub const JOURNAL_FOLDER: &str = "journal";
@@ -24,6 +24,19 @@ const FILL_BYTES: usize = 256 << 10;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FileNumber(pub(super) usize);
 
+impl FileNumber {
+    pub(super) fn of(path: &Path) -> Option<Self> {
+        path.file_stem()?.to_str()?.parse().ok().map(Self)
+    }
+}
+
+/// Shows the name of the file.
+impl fmt::Display for FileNumber {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:03}.{EXTENSION}", self.0)
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct JournalFiles {
     pub(super) fs: Arc<dyn FileSystem>,
@@ -36,12 +49,27 @@ impl JournalFiles {
         Self { fs: Arc::clone(fs), dir: dir.to_owned() }
     }
 
-    fn folder(&self) -> PathBuf {
+    pub(super) fn folder(&self) -> PathBuf {
         self.dir.join(JOURNAL_FOLDER)
     }
 
-    pub(super) fn path(&self, number: FileNumber) -> PathBuf {
-        self.folder().join(format!("{:03}.{EXTENSION}", number.0))
+    fn path(&self, number: FileNumber) -> PathBuf {
+        self.folder().join(number.to_string())
+    }
+
+    /// `None` if the file is missing.
+    pub(super) fn length(&self, number: FileNumber) -> io::Result<Option<u64>> {
+        match self.fs.open(&self.path(number)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            file => file?.length().map(Some),
+        }
+    }
+
+    /// The journal of the frame at the beginning of a file.
+    pub(super) fn journal_of(&self, number: FileNumber) -> Option<JournalId> {
+        let mut header = [0; FRAME_HEADER_BYTES];
+        self.fs.open(&self.path(number)).ok()?.read_at(0, &mut header).ok()?;
+        FrameHeader::journal_of(&header)
     }
 
     /// Creates a file of zeros, and syncs it with its name. The caller syncs the name of the

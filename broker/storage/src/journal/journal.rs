@@ -15,6 +15,7 @@ use super::files::{FileNumber, JournalFiles};
 use super::frame::{ENTRY_HEADER_BYTES, Entry, FrameEncoder, FrameNumber, JournalId};
 use super::ledger::{FramePlace, JournalWork, Ledger};
 use super::limits::JournalLimits;
+use super::prepared::PreparedFiles;
 use super::tail::{JournaledLog, Tail};
 use crate::fs::File;
 
@@ -229,6 +230,8 @@ impl Journal {
         drop(ledger);
         let Some(file) = wanted.filter(|_| has_space(bytes as u64)) else { return Ok(false) };
         self.files.create(file, bytes)?;
+        PreparedFiles { count: file.0 + 1, file_bytes: bytes as u64 }
+            .store(&self.files, self.id)?;
         before_use()?;
         self.ledger.locked().file_created(file);
         Ok(true)

@@ -29,6 +29,7 @@ mod frame;
 mod journal;
 mod ledger;
 mod limits;
+mod prepared;
 mod remnants;
 mod replay;
 mod scan;

@@ -5,6 +5,9 @@
 //!     frames 7 8 9 -      the end; frame 10 is torn, or was never written
 //!     frames 7 - 9        damage: frame 9 was written only after frame 8 had been synced
 //! ```
+//!
+//! A [prepared](super::prepared) file that is missing or too short is damage, too, because it may
+//! have had the last frames.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -17,8 +20,9 @@ use thalweg_protocol::{Offset, TopicPartition};
 
 use super::checkpoint::{JOURNAL_CHECKPOINT_FILE, JournalCheckpoint};
 use super::files::{FileNumber, JournalFiles};
-use super::frame::{FRAME_HEADER_BYTES, FrameHeader, FrameNumber, JournalId};
+use super::frame::{FRAME_HEADER_BYTES, FrameHeader, FrameNumber};
 use super::limits::JournalLimits;
+use super::prepared::PreparedFiles;
 use crate::fs::{BLOCK_BYTES, File, FileSystem, Salvaging};
 
 /// The findings in the journal of a directory that was not stopped cleanly.
@@ -94,6 +98,7 @@ pub(crate) fn scan(
         scan.report.damage = Some("its files are missing".to_owned());
         return Ok(scan);
     }
+    let damaged_file = PreparedFiles::find_damage(files, checkpoint.id)?;
     let opened = paths.iter().map(|path| files.fs.open(path)).collect::<io::Result<_>>()?;
     scan.synced_end = checkpoint.end;
     for file in without_old_files(opened, checkpoint) {
@@ -102,9 +107,10 @@ pub(crate) fn scan(
     scan.report.segments = scan.segments.len();
     let mut synced = (checkpoint.start.0..scan.synced_end.0).map(FrameNumber);
     let missing = synced.find(|frame| !scan.intact.contains(frame));
-    scan.report.damage =
-        missing.map(|frame| format!("frame {frame} was synced, but is not intact"));
-    if first_journal(files).is_some_and(|id| id != checkpoint.id) {
+    let damaged_frame = missing.map(|frame| format!("frame {frame} was synced, but is not intact"));
+    scan.report.damage = damaged_file.or(damaged_frame);
+    // Every journal fills its first file with zeros before it has a checkpoint.
+    if files.journal_of(FileNumber(0)).is_some_and(|id| id != checkpoint.id) {
         scan.report.damage =
             Some(format!("{JOURNAL_CHECKPOINT_FILE} and the files belong to different journals"));
     }
@@ -112,14 +118,6 @@ pub(crate) fn scan(
         scan.report.damage = None;
     }
     Ok(scan)
-}
-
-/// The journal of the first frame in the first file. Every journal fills that file with zeros
-/// before it has a checkpoint.
-fn first_journal(files: &JournalFiles) -> Option<JournalId> {
-    let mut header = [0; FRAME_HEADER_BYTES];
-    files.fs.open(&files.path(FileNumber(0))).ok()?.read_at(0, &mut header).ok()?;
-    FrameHeader::journal_of(&header)
 }
 
 /// Leaves out the files that were filled before the file with the start, so that a start reads only

@@ -2,8 +2,8 @@
 //! removal.
 //!
 //! ```text
-//!     creation:  first file .... journal.checkpoint .... meta.properties version 2
-//!                .... first frame
+//!     creation:  first file .... files.checkpoint .... journal.checkpoint
+//!                .... meta.properties version 2 .... first frame
 //!     removal:   all segments synced .... meta.properties version 1 .... files removed
 //! ```
 //!

@@ -3,8 +3,8 @@
 use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
 use thalweg_protocol::{ErrorCode, Offset};
-use thalweg_storage::LastStop;
 use thalweg_storage::fs::FileSystem;
+use thalweg_storage::{JournalLimits, LastStop};
 
 use super::bench::{BLOCK_BYTES, Bench, partition, path};
 
@@ -70,15 +70,86 @@ fn last_frame_below_the_stored_end_is_not_torn() {
 fn missing_files_are_reported() {
     for (names, expected) in [
         (&["journal.checkpoint"][..], "journal.checkpoint is missing"),
-        (&["journal/000.journal"], "frame 0 was synced, but is not intact"),
+        (&["journal/000.journal"], "000.journal is missing"),
+        (&["journal/001.journal"], "001.journal is missing"),
         (&["journal/000.journal", "journal/001.journal"], "its files are missing"),
     ] {
         let bench = six_frames();
-        for file in names.iter().map(|name| path(name)) {
-            bench.machine.disk.remove(&file).unwrap();
-            bench.machine.disk.sync_folder(file.parent().unwrap()).unwrap();
+        for name in names {
+            remove(&bench, name);
         }
         assert_eq!(bench.cut_power().damage(), Some(expected));
+    }
+}
+
+fn remove(bench: &Bench, name: &str) {
+    let file = path(name);
+    bench.machine.disk.remove(&file).unwrap();
+    bench.machine.disk.sync_folder(file.parent().unwrap()).unwrap();
+}
+
+fn shorten(bench: &Bench, name: &str, bytes: u64) {
+    let file = bench.machine.disk.open(&path(name)).unwrap();
+    file.set_length(bytes).unwrap();
+    file.sync().unwrap();
+}
+
+/// Nothing but the length of the file shows that the last frames are gone.
+#[test]
+fn shortened_last_file_is_reported() {
+    for (bytes, readable) in [(0, 4), (100, 4), (4_096, 5), (16_383, 6)] {
+        let bench = six_frames();
+        shorten(&bench, "journal/001.journal", bytes);
+        let bench = bench.cut_power();
+        let expected = format!("001.journal has only {bytes} of 16384 bytes");
+        assert_eq!(bench.damage(), Some(expected.as_str()));
+        assert_eq!(bench.readable(0).len(), readable);
+        assert!(bench.dir.has_lost_frame());
+    }
+}
+
+#[test]
+fn journal_of_an_earlier_release_shows_its_own_size() {
+    let damage_after = |frames: usize, harm: fn(&Bench)| {
+        let mut bench = Bench::new(1);
+        (0..frames).for_each(|_| bench.commit(0));
+        remove(&bench, "journal/files.checkpoint");
+        harm(&bench);
+        bench.cut_power().damage().map(str::to_owned)
+    };
+    assert_eq!(damage_after(6, |_| {}), None);
+    let missing = damage_after(3, |bench| remove(bench, "journal/000.journal"));
+    assert_eq!(missing.unwrap(), "000.journal is missing");
+    let first = damage_after(3, |bench| shorten(bench, "journal/000.journal", 4_096));
+    assert_eq!(first.unwrap(), "000.journal has only 4096 of 16384 bytes");
+    let last = damage_after(6, |bench| shorten(bench, "journal/001.journal", 4_096));
+    assert_eq!(last.unwrap(), "001.journal has only 4096 of 16384 bytes");
+    let half_prepared = damage_after(3, |bench| shorten(bench, "journal/001.journal", 4_096));
+    assert_eq!(half_prepared, None);
+}
+
+#[test]
+fn half_prepared_file_is_no_damage() {
+    let mut bench = Bench::new(1);
+    bench.commit(0);
+    let disk = &bench.machine.disk;
+    disk.create(&path("journal/001.journal")).unwrap();
+    shorten(&bench, "journal/001.journal", 4_096);
+    disk.sync_folder(&path("journal")).unwrap();
+    let bench = bench.cut_power();
+    assert_eq!((bench.readable(0), bench.damage()), (vec![0], None));
+}
+
+#[test]
+fn files_of_another_size_setting_are_no_damage() {
+    for file_bytes in [8 << 10, 64 << 10] {
+        let mut bench = Bench::new(1).cut_power();
+        let limits = JournalLimits { file_bytes, files_max: 2, tail_bytes_max: 2_048, logs_max: 9 };
+        bench.dir.allow_journal(limits);
+        (0..3).for_each(|_| bench.commit(0));
+        assert_eq!(bench.content("journal/001.journal").len(), file_bytes);
+        let bench = bench.cut_power();
+        assert_eq!((bench.readable(0), bench.damage()), (vec![0, 1, 2], None));
     }
 }
 

@@ -8,6 +8,7 @@
 use thalweg_storage::fs::FileSystem;
 
 use super::bench::{Bench, partition, path};
+use crate::lives::Machine;
 
 const FILES: [(&str, &[u8]); 3] = [
     ("meta.properties", include_bytes!("../../golden/journal/meta.properties")),
@@ -15,14 +16,29 @@ const FILES: [(&str, &[u8]); 3] = [
     ("journal/000.journal", include_bytes!("../../golden/journal/journal/000.journal")),
 ];
 
-#[test]
-fn golden_journal_is_replayed() {
+/// Counts two files of 16 KiB for that journal.
+const PREPARED: (&str, &[u8]) =
+    ("journal/files.checkpoint", include_bytes!("../../golden/journal-files/files.checkpoint"));
+
+fn killed_with(files: &[(&str, &[u8])]) -> Machine<()> {
     let Bench { machine, .. } = Bench::new(2);
     machine.disk.kill();
-    for (name, content) in FILES {
+    for (name, content) in files {
         machine.disk.remove(&path(name)).unwrap();
         machine.disk.create(&path(name)).unwrap().write_at(0, &[content]).unwrap();
     }
+    machine
+}
+
+#[test]
+fn golden_checkpoint_counts_the_files() {
+    let dir = killed_with(&[&FILES[..], &[PREPARED]].concat()).open_dir(0, 0).unwrap();
+    assert_eq!(dir.journal_report().unwrap().damage.as_deref(), Some("001.journal is missing"));
+}
+
+#[test]
+fn golden_journal_is_replayed() {
+    let machine = killed_with(&FILES);
     let dir = machine.open_dir(0, 0).unwrap();
     assert_eq!(dir.journal_report().unwrap().damage, None);
     let segment = |index| {
