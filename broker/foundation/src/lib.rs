@@ -1,5 +1,5 @@
-//! The few items that every package of the broker needs: invariants, planted defects, and locks
-//! without poisoning.
+//! The few items that every package of the broker needs: invariants, planted defects, the rule of
+//! retention, and locks without poisoning.
 //!
 //! This package is internal to Thalweg: any release may change its API.
 //!
@@ -10,10 +10,12 @@
 pub mod defects;
 pub mod invariants;
 mod locks;
+mod retention;
 mod retries;
 mod size;
 pub mod staged;
 
 pub use locks::{MutexExt, RwLockExt};
+pub use retention::{ExceededLimit, RetainedRecord, RetentionLimits};
 pub use retries::PRODUCER_KEPT_MS;
 pub use size::readable_size;

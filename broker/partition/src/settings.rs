@@ -134,15 +134,7 @@ fn retention(topic: &TopicConfig) -> RetentionLimits {
     if topic.is_mirror() {
         RetentionLimits { ms: None, bytes: None }
     } else {
-        configured_retention(topic)
-    }
-}
-
-fn configured_retention(topic: &TopicConfig) -> RetentionLimits {
-    let deletes = topic.cleanup_policy.deletes();
-    RetentionLimits {
-        ms: (deletes && topic.retention_ms >= 0).then_some(topic.retention_ms),
-        bytes: u64::try_from(topic.retention_bytes).ok().filter(|_| deletes),
+        topic.retention_limits()
     }
 }
 
@@ -152,7 +144,7 @@ fn local_retention(topic: &TopicConfig) -> RetentionLimits {
     if !topic.remote_storage_enable {
         return retention(topic);
     }
-    let mut limits = configured_retention(topic);
+    let mut limits = topic.retention_limits();
     if topic.local_retention_ms != AS_RETENTION {
         limits.ms = Some(topic.local_retention_ms).filter(|ms| *ms >= 0);
     }

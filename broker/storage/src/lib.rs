@@ -68,7 +68,7 @@ pub use journal::{
 pub use log::{
     ActivePolicy, AppendError, AppendOutcome, Appended, AppendedMarker, CheckedBatch,
     CompactionOptions, DeletedSegments, ExpiryReason, Log, LogOptions, MirroredBatches, Reclaiming,
-    Repetition, RetentionLimits, RetentionState, TailRewrite, Truncation, expired, truncate_logs,
+    Repetition, RetentionState, TailRewrite, Truncation, expired, truncate_logs,
 };
 pub use log_dir::{
     DirRefusal, DirState, FolderError, FoundFolders, Identity, LOST_METADATA_FILE, LastStop,
@@ -97,3 +97,4 @@ pub use state::{
     PartitionMetadata, PartitionMetadataError, StartMark, checkpoint, outdated_segments,
 };
 pub use sync::{Flush, FlushLimits, GroupCommit, SyncResult, Urgency};
+pub use thalweg_foundation::RetentionLimits;

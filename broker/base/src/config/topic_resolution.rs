@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use thalweg_foundation::RetentionLimits;
+
 use super::error::TopicConfigError;
 use super::topic::{DURABILITY, SEGMENT_BYTES_MIN, TopicConfig};
 use super::topic_entries::TopicOverrides;
@@ -26,6 +28,15 @@ impl TopicConfig {
     pub fn retention(&self) -> BTreeMap<String, String> {
         let keys = ["cleanup.policy", "retention.bytes", "retention.ms"].into_iter();
         keys.filter_map(|key| Some((key.to_owned(), self.text(key)?))).collect()
+    }
+
+    /// The limits that these settings ask for. A mirror applies them only after its promotion.
+    pub fn retention_limits(&self) -> RetentionLimits {
+        let deletes = self.cleanup_policy.deletes();
+        RetentionLimits {
+            ms: (deletes && self.retention_ms >= 0).then_some(self.retention_ms),
+            bytes: u64::try_from(self.retention_bytes).ok().filter(|_| deletes),
+        }
     }
 
     pub fn is_mirror(&self) -> bool {

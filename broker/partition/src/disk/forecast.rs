@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use thalweg_base::Monotonic;
+use thalweg_base::{Monotonic, RetainedRecord};
 use thalweg_protocol::{TopicId, TopicPartition};
 use thalweg_storage::LogOptions;
 
@@ -171,10 +171,16 @@ impl Trend {
 /// The size that `logs` logs reach before a deletion, if together they get `bytes_per_second`.
 fn retained_bytes(options: &LogOptions, logs: u64, bytes_per_second: u64) -> u64 {
     let written_in = |ms: i64| bytes_per_second.saturating_mul(ms.unsigned_abs().div_ceil(1000));
-    let by_time = options.retention_ms.map_or(u64::MAX, written_in);
-    let by_size = options.retention_bytes.map_or(u64::MAX, |bytes| bytes.saturating_mul(logs));
     let segments = (u64::from(options.segment_bytes) * logs).min(written_in(options.segment_ms));
-    let kept = by_time.min(by_size);
+    let is_oldest_due = |bytes: u64| {
+        let age_ms = bytes.saturating_mul(1000) / bytes_per_second.max(1);
+        let oldest = RetainedRecord { bytes_after: bytes / logs, ..RetainedRecord::default() };
+        let now_ms = i64::try_from(age_ms).unwrap_or(i64::MAX);
+        options.retention().exceeded_by(oldest, Some(now_ms)).is_some()
+    };
+    // The largest size at which retention keeps all records, found bit by bit.
+    let bits = (0..u64::BITS).rev().map(|bit| 1 << bit);
+    let kept = bits.fold(0, |kept, bit| if is_oldest_due(kept | bit) { kept } else { kept | bit });
     // Segments are closed after a tenth of the retention, at the latest.
     kept.saturating_add(segments.min(kept / 10)).saturating_add(written_in(DELETION_DELAY_MS))
 }

@@ -11,7 +11,7 @@ use thalweg_tiering::{Cause, Chain, Objects, RemoteError, is_loss_mark, object_n
 
 use super::log_starts::start_by_objects;
 use super::own_log::OwnLog;
-use crate::base::run_blocking;
+use crate::base::{RetainedRecord, run_blocking};
 use crate::cluster::{Catalog, Image};
 use crate::config::TopicConfig;
 use crate::partition::TierSettings;
@@ -64,6 +64,20 @@ impl HiddenRange {
     }
 }
 
+/// The newest times of the records at `offsets`, if the log knows them. Blocks on the disk.
+fn newest_on_disk(reader: &LogReader, offsets: Range<Offset>) -> Option<RetainedRecord> {
+    let end = offsets.end;
+    let exact = reader.append_times(&offsets).into_iter().find(|entry| entry.end >= end);
+    let of_segment = || Some(reader.ages_from(end.plus(-1)).first()?.last_append);
+    let appended = exact.map(|entry| entry.time).or_else(of_segment)?;
+    Some(record_with(reader.max_timestamp(offsets).ok()??.timestamp, appended))
+}
+
+/// A record of which only the age is known.
+const fn record_with(timestamp: TimestampMs, appended: TimestampMs) -> RetainedRecord {
+    RetainedRecord { timestamp_ms: timestamp.get(), appended_ms: appended.get(), bytes_after: 0 }
+}
+
 /// A tiered partition as it will be after the attachment.
 #[derive(Clone, Debug)]
 pub(crate) struct Continued {
@@ -110,14 +124,16 @@ impl Continued {
         let local = reader
             .as_ref()
             .map(|reader| start.max(reader.local_start())..end.min(reader.log_end()));
-        // The newest time among the hidden records: from the disk, or else from their last object.
+        // The newest times of the hidden records: from the disk, or else from their last object.
         let mut newest = None;
         if let Some((reader, local)) = reader.zip(local.clone()).filter(|it| !it.1.is_empty()) {
-            let found = run_blocking(move || reader.max_timestamp(local)).await;
-            newest = found.ok().flatten().map(|found| found.timestamp);
+            newest = run_blocking(move || newest_on_disk(&reader, local)).await;
         } else if let Some(chain) = own.head.and_then(|head| Chain::of(self.at, &head)) {
             match objects.find(&chain, end.min(stored_end).plus(-1)).await {
-                Ok(trailer) => newest = Some(trailer.object.newest()),
+                Ok(trailer) => {
+                    let object = &trailer.object;
+                    newest = Some(record_with(object.largest_timestamp, object.last_append));
+                }
                 // Without a replica here, the disks of other brokers may have the records.
                 Err(RemoteError::Damaged { .. })
                     if local.is_some() && !self.has_objects(objects, start..end).await =>
@@ -128,7 +144,7 @@ impl Continued {
             }
         }
         let is_old =
-            self.retention.ms.zip(newest).is_some_and(|(ms, newest)| now.since(newest) > ms);
+            newest.and_then(|it| self.retention.exceeded_by(it, Some(now.get()))).is_some();
         let is_expired = is_old || self.fills_its_limit(objects).await;
         self.hides(start..end, if is_expired { Hiding::Expired } else { Hiding::Deleted })
     }

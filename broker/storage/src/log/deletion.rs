@@ -20,7 +20,7 @@ use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::log::Log;
-use super::retention::{ActivePolicy, RetentionLimits, RetentionState, expired, surplus_bytes_max};
+use super::retention::{ActivePolicy, RetentionState, expired, surplus_bytes_max};
 use super::split::Piece;
 use crate::error::LogError;
 use crate::fs::is_full;
@@ -90,8 +90,7 @@ impl Log {
 
     /// The end of the whole segments that retention no longer keeps, if there are any.
     pub fn expired_end(&self, now: Option<TimestampMs>, high_watermark: Offset) -> Option<Offset> {
-        let limits =
-            RetentionLimits { ms: self.options.retention_ms, bytes: self.options.retention_bytes };
+        let limits = self.options.retention();
         let state = RetentionState { log_start: self.local_start(), high_watermark, now };
         let mut ages = self.segment_ages();
         // The store keeps the records of a tiered log, so only the time of the append counts: a
@@ -283,7 +282,8 @@ impl Log {
     ) -> Offset {
         let now = now.into();
         let whole_segments = self.expired_end(now, self.log_end());
-        let by_age = self.options.retention_ms.and_then(|ms| self.start_by_age(now?.plus(-ms)));
+        let due_before = now.and_then(|now| self.options.retention().due_before_ms(now.get()));
+        let by_age = due_before.and_then(|ms| self.start_by_age(TimestampMs::new(ms)));
         let by_size = self.options.retention_bytes.and_then(|bytes| self.start_by_size(bytes));
         let start = whole_segments.max(by_age).max(by_size).unwrap_or(Offset::ZERO);
         start.min(high_watermark).max(self.local_start())

@@ -51,7 +51,7 @@ pub use log::Log;
 pub use mirrored::MirroredBatches;
 pub(crate) use ongoing_truncation::TRUNCATION_FILE;
 pub use options::{CompactionOptions, LogOptions, TailRewrite};
-pub use retention::{ActivePolicy, ExpiryReason, RetentionLimits, RetentionState, expired};
+pub use retention::{ActivePolicy, ExpiryReason, RetentionState, expired};
 pub use truncate::{Truncation, truncate_logs};
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The settings of one log, as its topic defines them. They can be replaced while the log is in
 //! use.
 
+use thalweg_foundation::RetentionLimits;
 use thalweg_protocol::batch::TimestampType;
 
 use crate::log_dir::WritePriority;
@@ -57,6 +58,10 @@ pub enum TailRewrite {
 impl LogOptions {
     /// The largest segment: the offset index stores positions as signed 32-bit numbers.
     pub const SEGMENT_BYTES_MAX: u32 = i32::MAX.cast_unsigned();
+
+    pub const fn retention(&self) -> RetentionLimits {
+        RetentionLimits { ms: self.retention_ms, bytes: self.retention_bytes }
+    }
 
     pub(super) const fn producer_limits(&self) -> ProducerLimits {
         ProducerLimits {

@@ -4,6 +4,7 @@
 //! and none that reaches above the high watermark. The active segment is selected only if the
 //! caller allows it.
 
+use thalweg_foundation::{ExceededLimit, RetainedRecord, RetentionLimits};
 use thalweg_protocol::{Offset, TimestampMs};
 
 use crate::segment::SegmentAge;
@@ -11,14 +12,6 @@ use crate::segment::SegmentAge;
 /// The bytes by which a log may exceed `retention.bytes`, so that whole segments can be deleted.
 pub(super) fn surplus_bytes_max(retention_bytes: u64) -> u64 {
     (retention_bytes / 10).max(1024 * 1024)
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RetentionLimits {
-    /// Segments older than this are deleted (`retention.ms`); `None` keeps them forever.
-    pub ms: Option<i64>,
-    /// At least this many of the newest bytes are kept (`retention.bytes`); `None` keeps all.
-    pub bytes: Option<u64>,
 }
 
 /// Whether the active segment may be selected.
@@ -81,16 +74,18 @@ fn reason(
     limits: &RetentionLimits,
     state: &RetentionState,
 ) -> Option<ExpiryReason> {
-    let age_ms = state.now.map(|now| now.since(segment.newest()));
     if segment.end <= state.log_start {
-        Some(ExpiryReason::BelowLogStart)
-    } else if age_ms.zip(limits.ms).is_some_and(|(age_ms, ms)| age_ms > ms) {
-        Some(ExpiryReason::Age)
-    } else if limits.bytes.is_some_and(|bytes| bytes_after >= bytes) {
-        Some(ExpiryReason::Size)
-    } else {
-        None
+        return Some(ExpiryReason::BelowLogStart);
     }
+    let newest = RetainedRecord {
+        timestamp_ms: segment.largest_timestamp.get(),
+        appended_ms: segment.last_append.get(),
+        bytes_after,
+    };
+    Some(match limits.exceeded_by(newest, state.now.map(TimestampMs::get))? {
+        ExceededLimit::Age => ExpiryReason::Age,
+        ExceededLimit::Size => ExpiryReason::Size,
+    })
 }
 
 #[cfg(test)]

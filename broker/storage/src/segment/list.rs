@@ -65,11 +65,3 @@ pub struct SegmentAge {
     /// By the leader's clock.
     pub last_append: TimestampMs,
 }
-
-impl SegmentAge {
-    /// The time from which the age counts. Records from 2001 that are published today are kept for
-    /// the whole retention time.
-    pub(crate) fn newest(&self) -> TimestampMs {
-        self.largest_timestamp.max(self.last_append)
-    }
-}

@@ -158,11 +158,6 @@ codes! {
         "topic {topic}, partition {partition}: the records exceed retention.bytes, so unread \
          records may be deleted", "; raise that setting first";
 
-    /// Rescued records keep their timestamps, and some are older than the topic's `retention.ms`.
-    EXPIRED = "expired", Unknown, RefuseWithout("--force"),
-        "retention.ms has passed for {records}, which may be deleted unread",
-        "; raise that setting first";
-
     /// Rescued records keep their partitions, but producers here spread the keys differently.
     MORE_PARTITIONS = "more-partitions", Unknown, RefuseWithout("--force"),
         "the topic has more partitions here, so the keys of {records} may belong to other \

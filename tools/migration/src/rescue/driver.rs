@@ -7,8 +7,8 @@ use std::sync::atomic::AtomicU64;
 use futures_util::future::LocalBoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
+use thalweg_base::config::{TopicConfig, TopicOverrides};
 use thalweg_client::{Admin, Compression, DescribedTopic, Offset, TransactionalProducer};
-use thalweg_operations::clock::wall_clock;
 use thalweg_operations::schemas::{SchemaLog, SchemaRescue, is_registry_topic};
 use thalweg_operations::{Failure, FailureKind};
 use thalweg_protocol::PartitionIndex;
@@ -31,7 +31,6 @@ use crate::compare::{Logs, Place};
 use crate::inventory::{Action, Inventory, MIRRORS_TARGET, of_source};
 use crate::patience::patiently;
 use crate::promotions::PromotedTopic;
-use crate::settings::{has_policy, setting};
 use crate::source::{Boundary, Source, Topic};
 use crate::verify::read_schemas;
 
@@ -355,20 +354,11 @@ impl Rescue<'_> {
 }
 
 fn target_of(ours: &DescribedTopic, theirs: &Topic) -> Target {
-    let keeps_times =
-        setting(ours, "message.timestamp.type").is_none_or(|kind| kind != "LogAppendTime");
-    let retention_ms = retention(ours, "retention.ms").filter(|_| keeps_times);
-    let retention_bytes = retention(ours, "retention.bytes");
+    let entries = ours.configs.iter().map(|config| (config.key.clone(), config.value.clone()));
+    let config = TopicConfig::resolve(&TopicOverrides::new(), &entries.collect());
     Target {
-        is_compacted: has_policy(ours, "compact"),
-        retention_bytes: retention_bytes.and_then(|bytes| usize::try_from(bytes).ok()),
-        expiry_ms: retention_ms.map_or(0, |ms| wall_clock().get() - ms),
+        is_compacted: config.cleanup_policy.compacts(),
+        retention: config.retention_limits(),
         has_more_partitions: ours.partitions.len() > theirs.partitions.len(),
     }
-}
-
-/// `None` if this limit deletes nothing.
-fn retention(topic: &DescribedTopic, key: &str) -> Option<i64> {
-    let limit: i64 = setting(topic, key)?.parse().ok()?;
-    (limit >= 0 && has_policy(topic, "delete")).then_some(limit)
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use thalweg_base::RetentionLimits;
 use thalweg_operations::schemas::SchemaRescue;
 use thalweg_protocol::{Offset, PartitionIndex};
 use thalweg_verdicts::{Code, Finding};
@@ -37,10 +38,7 @@ pub(super) struct Facts {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Target {
     pub(super) is_compacted: bool,
-    /// `None` if no size deletes records.
-    pub(super) retention_bytes: Option<usize>,
-    /// The time before which records have outlived the retention.
-    pub(super) expiry_ms: i64,
+    pub(super) retention: RetentionLimits,
     /// Whether the topic has more partitions than in the source.
     pub(super) has_more_partitions: bool,
 }
@@ -48,7 +46,6 @@ pub(super) struct Target {
 /// The numbers of some kinds among the records that the rescue would append.
 #[derive(Debug, Default)]
 pub(super) struct TakenCounts {
-    pub(super) expired: u64,
     pub(super) keyed: u64,
     pub(super) transactional: u64,
 }

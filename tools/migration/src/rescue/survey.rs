@@ -80,13 +80,12 @@ impl Survey {
     }
 
     fn examine(&mut self, place: &Place, selected: &SelectedBatch, late: &mut LateRecords) {
-        let Target { is_compacted, expiry_ms, .. } = self.target;
+        let is_compacted = self.target.is_compacted;
         let header = &selected.batch.header;
         self.readers.note_skipped(place.at.partition, &selected.skipped);
         self.readers.note_taken(place.at.partition, &selected.taken);
         for record in &selected.taken {
             let record = record.borrow();
-            self.taken.expired += u64::from((0..expiry_ms).contains(&record.timestamp.get()));
             self.taken.keyed += u64::from(record.key.is_some());
             self.taken.transactional += u64::from(header.attributes.is_transactional());
             late.note(header, &record, is_compacted);

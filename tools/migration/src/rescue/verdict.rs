@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use thalweg_base::RetainedRecord;
 use thalweg_operations::schemas::SchemaRescue;
 use thalweg_operations::values::{count, names};
 use thalweg_protocol::{Offset, PartitionIndex};
@@ -136,7 +137,10 @@ impl Partition<'_> {
         if target.is_compacted && course.stored < offsets.end.since(offsets.start) {
             findings.push(self.records(rescue::SOURCE_COMPACTED, offsets.clone()));
         }
-        if target.retention_bytes.is_some_and(|limit| late.bytes > limit) {
+        // The records are appended now, so only the size can delete the first record early.
+        let bytes_after = late.bytes.saturating_sub(1) as u64;
+        let first = RetainedRecord { bytes_after, ..RetainedRecord::default() };
+        if late.bytes > 0 && target.retention.exceeded_by(first, None).is_some() {
             findings.push(self.whole(rescue::EXCEEDS_RETENTION));
         }
         findings.extend(self.about_keys(&late.keys));
@@ -224,13 +228,11 @@ fn judge_schemas(verdict: &mut Verdict, topic: &str, schemas: &SchemaFacts) {
 }
 
 fn judge_counts(verdict: &mut Verdict, facts: &Facts) {
-    let TakenCounts { expired, keyed, transactional } = facts.taken;
+    let TakenCounts { keyed, transactional } = facts.taken;
     let misplaced = if facts.target.has_more_partitions { keyed } else { 0 };
-    for (code, records) in [
-        (rescue::EXPIRED, expired),
-        (rescue::MORE_PARTITIONS, misplaced),
-        (rescue::TRANSACTIONS_IN_PARTS, transactional),
-    ] {
+    for (code, records) in
+        [(rescue::MORE_PARTITIONS, misplaced), (rescue::TRANSACTIONS_IN_PARTS, transactional)]
+    {
         if records > 0 {
             verdict.add(about_topic(code, &facts.topic).with("records", count(records, "record")));
         }

@@ -7,11 +7,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use thalweg_base::RetentionLimits;
 use thalweg_base::config::{
     Defaults, REMOTE_STORAGE_ENABLE, Restriction, TopicConfig, TopicOverrides, restrictions,
 };
 use thalweg_client::{
-    Admin, ConfigSource, DescribedPartition, DescribedTopic, Offset, OffsetQuery, TimestampMs,
+    Admin, ConfigSource, DescribedPartition, DescribedTopic, Offset, OffsetQuery, PartitionIndex,
+    TimestampMs,
 };
 
 use super::alter::TopicChange;
@@ -124,20 +126,29 @@ async fn of_topic(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> Vec
     }
     let after = TopicConfig::resolve(&TopicOverrides::new(), &entries);
     for restriction in restrictions(&before, &after) {
-        effects.push(describe(admin, topic, restriction).await);
+        effects.push(describe(admin, topic, restriction, after.retention_limits()).await);
     }
     effects.iter().map(|effect| format!("Topic {name}, with {records}, {effect}.")).collect()
 }
 
-async fn describe(admin: &Admin, topic: &DescribedTopic, restriction: Restriction) -> String {
+async fn describe(
+    admin: &Admin,
+    topic: &DescribedTopic,
+    restriction: Restriction,
+    limits: RetentionLimits,
+) -> String {
     match restriction {
         Restriction::Age { ms } => {
             let limit = Quantity::Duration.print(ms);
-            let older = older_than(admin, topic, ms).await;
+            let older = due_by_timestamp(admin, topic, limits).await;
             if older.is_zero() {
                 return format!("keeps records for only {limit}: none is that old yet");
             }
-            format!("keeps records for only {limit}: it loses {} now", older.at_most())
+            format!(
+                "keeps records for only {limit}: it loses {} now, except those that were published \
+                 within that time",
+                older.at_most()
+            )
         }
         Restriction::Size { bytes } => {
             let tiers = Tiers::find(admin, topic).await;
@@ -174,15 +185,34 @@ async fn describe(admin: &Admin, topic: &DescribedTopic, restriction: Restrictio
     }
 }
 
-/// The records before the first record of each partition that is at most `ms` old.
-async fn older_than(admin: &Admin, topic: &DescribedTopic, ms: u64) -> RecordCount {
-    let limit = TimestampMs::new(wall_clock().get().saturating_sub_unsigned(ms).max(0));
-    let lookup = admin.list_offsets(&topic.name, OffsetQuery::AtOrAfter(limit));
-    let listed = tokio::time::timeout(LOOKUP_MAX, lookup).await.ok().and_then(Result::ok);
-    let recent = listed.into_iter().flatten().filter(|it| it.offset >= Offset::ZERO);
-    let first_recent: BTreeMap<_, _> =
-        recent.map(|found| (found.partition, found.offset)).collect();
-    RecordCount::below(topic, |log: &DescribedPartition| {
-        Some(first_recent.get(&log.partition).copied().unwrap_or(log.high_watermark))
+/// The records whose timestamps let retention delete them. A client does not know the times of
+/// their appends, so it assumes the worst.
+async fn due_by_timestamp(
+    admin: &Admin,
+    topic: &DescribedTopic,
+    limits: RetentionLimits,
+) -> RecordCount {
+    let due_before_ms = limits.due_before_ms(wall_clock().get()).unwrap_or(0).max(0);
+    let first_kept = first_offsets(admin, topic, due_before_ms).await;
+    // Compaction may have removed all records between the log start and the first kept record.
+    let has_gaps = RecordCount::of(topic).is_upper_bound();
+    let first_stored =
+        if has_gaps { first_offsets(admin, topic, 0).await } else { BTreeMap::new() };
+    RecordCount::below(topic, |log: &DescribedPartition| match first_kept.get(&log.partition) {
+        Some(first) if first_stored.get(&log.partition) == Some(first) => None,
+        Some(first) => Some(*first),
+        None => Some(log.high_watermark),
     })
+}
+
+/// The first record of each partition whose timestamp is at or after this time, if it is found.
+async fn first_offsets(
+    admin: &Admin,
+    topic: &DescribedTopic,
+    time_ms: i64,
+) -> BTreeMap<PartitionIndex, Offset> {
+    let lookup = admin.list_offsets(&topic.name, OffsetQuery::AtOrAfter(TimestampMs::new(time_ms)));
+    let listed = tokio::time::timeout(LOOKUP_MAX, lookup).await.ok().and_then(Result::ok);
+    let found = listed.into_iter().flatten().filter(|it| it.offset >= Offset::ZERO);
+    found.map(|found| (found.partition, found.offset)).collect()
 }

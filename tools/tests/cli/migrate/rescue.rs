@@ -141,15 +141,24 @@ fn rescue_names_retention_partitions_and_transactions() {
     let pair = with_orders();
     fail_over(&pair);
     produce(&pair.source, "orders --key a --transaction shop", "\0\0\0\0\x07late\n").good();
-    run(&pair.target, "topic alter orders -c retention.ms=1 -c retention.bytes=1 --yes").good();
+    run(&pair.target, "topic alter orders -c retention.bytes=1 --yes").good();
     run(&pair.target, "topic alter orders --partitions 2 --yes").good();
     until_blocking("the transaction is named", || {
         pair.migrate("rescue orders --dry-run").good().stderr.contains("visible in parts")
     });
-    let texts = ["retention.ms has", "retention.bytes", "more partitions", "lists no _schemas"];
+    let texts = ["retention.bytes", "more partitions", "lists no _schemas"];
     pair.migrate(RESCUE).failed(1, &texts);
-    run(&pair.target, "topic alter orders -c message.timestamp.type=LogAppendTime --yes").good();
-    assert!(!pair.migrate("rescue orders --dry-run").good().stderr.contains("retention.ms has"));
+}
+
+#[test]
+fn rescued_record_of_2018_gets_a_whole_retention() {
+    let pair = with_orders();
+    fail_over(&pair);
+    produce(&pair.source, "orders --timestamp-field time", "{\"time\":1517443200000}\n").good();
+    until_blocking("the record is rescued", || {
+        pair.migrate(RESCUE).good();
+        run(&pair.target, "consume orders").good().stdout.contains("1517443200000")
+    });
 }
 
 #[test]

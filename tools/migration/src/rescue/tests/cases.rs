@@ -230,12 +230,11 @@ fn gap_in_the_source_may_hide_a_tombstone() {
 #[test]
 fn settings_here_may_not_suit_the_records() {
     let mut pair = with_late_records(false);
-    pair.settings.retention_bytes = Some(1);
-    pair.settings.expiry_ms = 20;
+    pair.settings.retention.ms = Some(1);
+    check(&pair, &[]);
+    pair.settings.retention.bytes = Some(1);
     pair.settings.has_more_partitions = true;
-    let warnings =
-        check(&pair, &[rescue::EXCEEDS_RETENTION, rescue::EXPIRED, rescue::MORE_PARTITIONS]);
-    assert!(warnings[1].contains("has passed for 1 record,"), "{warnings:?}");
+    check(&pair, &[rescue::EXCEEDS_RETENTION, rescue::MORE_PARTITIONS]);
 }
 
 #[test]
