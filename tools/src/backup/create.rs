@@ -3,12 +3,14 @@
 //! A [`Run`] reads groups and settings (the *inventory*), copies the partitions, and replaces the
 //! manifest last. At each stage, it collects facts and obeys their [`verdict`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_broker::base::ProblemKind;
-use thalweg_client::{Admin, AdminError, CallError, TimestampMs, TopicName};
+use thalweg_client::{Admin, AdminError, CallError, TimestampMs, TopicId, TopicName};
+use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::timestamp;
@@ -20,7 +22,9 @@ use thalweg_verdicts::Verdict;
 use thalweg_verdicts::table::backup::{PRUNE, SKIP_DAMAGED};
 
 use super::copy::{Run, Source};
+use super::copy_times::CopyTimes;
 use super::decided::await_markers;
+use super::deleted_topics::{carry_over, is_deleted};
 use super::earlier::Keeping;
 use super::folder::Folder;
 use super::inventory::{Inventory, export_access};
@@ -43,7 +47,8 @@ use crate::runtime::{Runtime, runtime};
     A later run copies only new records, except those of compacted topics. Records \
     that the cluster has deleted, such as by retention, leave the backup, too. \
     If a command has deleted them, the state before that run stays for up to seven days: see `thalweg backup list`.\n\
-    A run that fails or is interrupted leaves the former backup as it was, and the next run continues its work."
+    A deleted topic stays in the backup until --prune; each run updates the other topics, and then ends with 1.\n\
+    Any other run that fails or is interrupted leaves the former backup as it was, and the next run continues its work."
 )]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct CreateArgs {
@@ -111,18 +116,13 @@ impl CreateArgs {
             progress: &progress,
             given_options: &self.given_options(),
         };
-        let partitions = self.copy_all(&run, &mut inventory, former);
-        let partitions = partitions.map_err(|cause| unfinished(cause, journal.abandon()))?;
-        let mut partitions = partitions.into_iter();
-        let topics = inventory.topics.into_iter().map(|(topic, described)| Topic {
-            partitions: partitions.by_ref().take(described.partitions.len()).collect(),
-            ..topic
-        });
+        let topics = self.copy_all(&run, &mut inventory, former);
+        let topics = topics.map_err(|cause| unfinished(cause, journal.abandon()))?;
         let mut manifest = Manifest {
             cluster,
             run: number,
             started_at,
-            topics: topics.collect(),
+            topics,
             groups: inventory.groups,
             access: access
                 .as_ref()
@@ -130,12 +130,17 @@ impl CreateArgs {
                 .transpose()?,
             settings: inventory.settings.unwrap_or_default(),
             earlier: Vec::new(),
+            copy_times: CopyTimes::default(),
         };
         run.enforce(&verdict::of_manifest(&manifest, inventory.may_read_schemas))?;
+        let outcome = former.map_or(Ok(()), |former| {
+            keep_or_prune(&run, former, &inventory.deleted_topics, &mut manifest)
+        });
         let mut summary = Summary::of(&manifest, access.as_ref());
         summary.kept_state = self.commit(&run, former, &mut manifest, console)?;
         summary.copied_bytes = Some(progress.bytes());
-        summary.print(&format!("copied {} to {folder}", size(progress.bytes())), console)
+        summary.print(&format!("copied {} to {folder}", size(progress.bytes())), console)?;
+        outcome
     }
 
     /// The backup, and its manifest without the expired states.
@@ -171,8 +176,11 @@ impl CreateArgs {
         let await_commits = || runtime.block_on(await_markers(admin, self.connect.timeout));
         // Until its marker is written, a commit is missing from the offsets of its group.
         let mut unfinished_commits = await_commits()?;
-        let mut inventory = runtime.block_on(Inventory::take(admin, &self.topics))?;
+        let former_topics = former.map(|former| former.topics.as_slice()).unwrap_or_default();
+        let mut inventory =
+            runtime.block_on(Inventory::take(admin, &self.topics, former_topics))?;
         runtime.block_on(inventory.add_schemas(admin))?;
+        runtime.block_on(inventory.find_deleted(admin, former_topics))?;
         // After the groups were read: a transaction whose offsets are in the backup is decided by
         // now.
         unfinished_commits.extend(await_commits()?);
@@ -188,6 +196,7 @@ impl CreateArgs {
             partition_counts: topics
                 .map(|(topic, described)| (topic.id, described.partitions.len()))
                 .collect(),
+            deleted_topics: inventory.deleted_topics.clone(),
             is_without_remote: self.without_remote,
             has_access,
             has_settings: inventory.settings.is_some(),
@@ -209,9 +218,10 @@ impl CreateArgs {
         manifest: &mut Manifest,
         console: &Console,
     ) -> Result<Option<u32>, Failure> {
+        let now = wall_clock().get();
+        manifest.note_copy_times(former, now);
         let Some(former) = former else { return run.folder.commit(manifest).map(|()| None) };
         if !self.keeping.is_off() {
-            let now = wall_clock().get();
             let losses = losses::find(run, former, manifest, now)?;
             manifest.earlier = self.keeping.states_after(former, losses, now);
         }
@@ -229,31 +239,86 @@ impl CreateArgs {
         Ok(kept.map(|kept| kept.backup.run))
     }
 
-    /// Copies `_schemas` after all other topics. Returns the partitions in the order of the
-    /// inventory.
+    /// Copies `_schemas` after all other topics. Returns the topics that still exist.
     fn copy_all(
         &self,
         run: &Run<'_>,
         inventory: &mut Inventory,
         former: Option<&Manifest>,
-    ) -> Result<Vec<Partition>, Failure> {
+    ) -> Result<Vec<Topic>, Failure> {
+        let deleted = Mutex::default();
         let copy = |inventory: &Inventory, of_schemas: bool| {
             let mut sources = sources(inventory, former, self.without_remote);
             sources.retain(|source| (source.topic.name.as_str() == SCHEMAS_TOPIC) == of_schemas);
-            run.progress.each(&sources, |source| {
-                let partition = run.copy(source)?;
-                if let Some(log) = inventory.queue_logs.get(&source.at()) {
-                    log.check(run, source, &partition)?;
-                }
-                Ok(partition)
-            })
+            run.progress
+                .each(&sources, |source| copy_unless_deleted(run, inventory, source, &deleted))
         };
         let mut partitions = copy(inventory, false)?;
         // The first schema may have been registered meanwhile.
         run.runtime.block_on(inventory.add_schemas(&run.admin))?;
         partitions.extend(copy(inventory, true)?);
-        Ok(partitions)
+
+        let mut partitions = partitions.into_iter();
+        let mut topics = Vec::new();
+        for (topic, described) in &inventory.topics {
+            let copies: Vec<_> = partitions.by_ref().take(described.partitions.len()).collect();
+            let complete: Option<Vec<_>> = copies.into_iter().collect();
+            topics.extend(complete.map(|partitions| Topic { partitions, ..topic.clone() }));
+        }
+        inventory.remove_deleted(std::mem::take(&mut deleted.locked()));
+        Ok(topics)
     }
+}
+
+/// `None` if the topic is deleted during the run, which `deleted` then remembers.
+fn copy_unless_deleted(
+    run: &Run<'_>,
+    inventory: &Inventory,
+    source: &Source<'_>,
+    deleted: &Mutex<BTreeSet<TopicId>>,
+) -> Result<Option<Partition>, Failure> {
+    if deleted.locked().contains(&source.topic.id) {
+        return Ok(None);
+    }
+    let copied = run.copy(source).and_then(|partition| {
+        if let Some(log) = inventory.queue_logs.get(&source.at()) {
+            log.check(run, source, &partition)?;
+        }
+        Ok(partition)
+    });
+    // A run that another partition has ended must not wait for one more request.
+    let is_explained = || {
+        run.progress.check().is_ok()
+            && matches!(run.runtime.block_on(is_deleted(&run.admin, source.topic)), Ok(true))
+    };
+    if copied.is_err() && is_explained() {
+        deleted.locked().insert(source.topic.id);
+        return Ok(None);
+    }
+    copied.map(Some)
+}
+
+/// Gives up the `deleted` topics of the former run, or else carries them over into `manifest`. The
+/// run then completes, and ends with the returned failure.
+fn keep_or_prune(
+    run: &Run<'_>,
+    former: &Manifest,
+    deleted: &BTreeSet<TopicId>,
+    manifest: &mut Manifest,
+) -> Result<(), Failure> {
+    // A restore from the trash may have brought `_schemas` back during the run.
+    let is_copied = |topic: &Topic| manifest.topics.iter().any(|copied| copied.id == topic.id);
+    let deleted = former.topics.iter().filter(|it| deleted.contains(&it.id) && !is_copied(it));
+    let deleted: Vec<_> = deleted.collect();
+    let outcome = run.enforce(&verdict::of_deleted_topics(&deleted));
+    if outcome.is_err() {
+        for (name, kept_name) in carry_over(former, &deleted, manifest) {
+            run.progress.note(&format!(
+                "note: a newer topic has the name {name}, so the backup keeps the deleted topic as {kept_name}"
+            ));
+        }
+    }
+    outcome
 }
 
 fn start_progress(sources: &[Source<'_>], folder: &Folder, console: &Console) -> Progress {

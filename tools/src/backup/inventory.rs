@@ -23,6 +23,7 @@ use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
+use super::deleted_topics;
 use super::manifest::{Group, GroupOffset, Queue, Topic};
 use super::queue_logs::{QueueLogs, note_logs};
 use super::schemas::RegistryTopic;
@@ -47,18 +48,25 @@ pub(super) struct Inventory {
     pub(super) settings: Option<BTreeMap<String, String>>,
     /// False if the registry has schemas, and this user may not copy their topic.
     pub(super) may_read_schemas: bool,
+    /// The topics that the cluster has deleted since the former run, or during this run.
+    pub(super) deleted_topics: BTreeSet<TopicId>,
 }
 
 impl Inventory {
-    /// Covers the topics with these names, or all topics if there are no names.
+    /// Covers the topics with these names, or all topics if there are no names. A name may belong
+    /// to a deleted topic among the `former` topics.
     ///
     /// The groups come before the topics and their records, so that no offset lies beyond the
     /// records of the backup.
-    pub(super) async fn take(admin: &Admin, names: &[TopicName]) -> Result<Self, Failure> {
+    pub(super) async fn take(
+        admin: &Admin,
+        names: &[TopicName],
+        former: &[Topic],
+    ) -> Result<Self, Failure> {
         let described = describe_groups(admin).await?;
         let mut queue_logs = note_queue_logs(admin, &described, names).await?;
         let mut exports = export_queues(admin, &described, names).await?;
-        let topics = describe_topics(admin, names).await?;
+        let topics = describe_topics(admin, names, former).await?;
         let topics = topics.into_iter().map(|described| Ok((topic(&described)?, described)));
         let topics: Vec<_> = topics.collect::<Result<_, Failure>>()?;
         let copied: BTreeMap<_, _> =
@@ -97,6 +105,7 @@ impl Inventory {
             inexact_queues,
             settings: describe_settings(admin).await?,
             may_read_schemas: true,
+            deleted_topics: BTreeSet::new(),
         })
     }
 
@@ -114,6 +123,29 @@ impl Inventory {
             }
         }
         Ok(())
+    }
+
+    /// Notes which of the `former` topics are missing because the cluster has deleted them.
+    pub(super) async fn find_deleted(
+        &mut self,
+        admin: &Admin,
+        former: &[Topic],
+    ) -> Result<(), AdminError> {
+        let copied: BTreeSet<_> = self.topics.iter().map(|(topic, _)| topic.id).collect();
+        let missing: Vec<_> = former.iter().filter(|topic| !copied.contains(&topic.id)).collect();
+        self.deleted_topics = deleted_topics::find(admin, &missing).await?;
+        Ok(())
+    }
+
+    /// Leaves out topics that were deleted during the run, with the offsets of their groups.
+    pub(super) fn remove_deleted(&mut self, deleted: BTreeSet<TopicId>) {
+        let removed = self.topics.extract_if(.., |(topic, _)| deleted.contains(&topic.id));
+        let names: BTreeSet<_> = removed.map(|(topic, _)| topic.name).collect();
+        for group in &mut self.groups {
+            group.offsets.retain(|offset| !names.contains(&offset.topic));
+        }
+        self.groups.retain(|group| group.queue.is_some() || !group.offsets.is_empty());
+        self.deleted_topics.extend(deleted);
     }
 
     /// The dead-letter topics of the queues that this run does not copy.
@@ -281,13 +313,18 @@ async fn describe_queue(admin: &Admin, name: &str) -> Result<Queue, Failure> {
 async fn describe_topics(
     admin: &Admin,
     names: &[TopicName],
+    former: &[Topic],
 ) -> Result<Vec<DescribedTopic>, Failure> {
     if names.is_empty() {
         return Ok(admin.describe_topics().await?.into_iter().filter(|it| !it.internal).collect());
     }
     let mut topics = Vec::new();
     for name in names.iter().collect::<BTreeSet<_>>() {
-        let topic = admin.describe_topic(name.as_str()).await?;
+        let was_copied = former.iter().any(|topic| topic.name == *name);
+        let topic = match admin.describe_topic(name.as_str()).await {
+            Err(error) if was_copied && error.code() == Some(ErrorCode::UnknownTopic) => continue,
+            described => described?,
+        };
         if topic.internal {
             return Err(Failure::usage(format!(
                 "topic {name} is internal: leave it out; a backup has the offsets of groups anyway"

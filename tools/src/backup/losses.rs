@@ -2,13 +2,15 @@
 //! deleted it, perhaps by mistake.
 //!
 //! A cluster does not say why its log start has risen. So records count as expired if the topic's
-//! former retention would have deleted them by now, or nearly so.
+//! former retention would have deleted them by now, or nearly so. The [time of their
+//! copy](super::copy_times) stands in for their append, and errs towards keeping a state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use thalweg_broker::config::restrictions;
-use thalweg_client::{BatchPosition, LeaderEpoch, Offset, StoredBatches, TopicName};
+use thalweg_client::{BatchPosition, LeaderEpoch, Offset, StoredBatches, TopicId, TopicName};
+use thalweg_foundation::{RetainedRecord, RetentionLimits};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::count;
 use thalweg_protocol::batch::BatchHeader;
@@ -22,6 +24,28 @@ use super::verdict::PartitionName;
 
 /// The default of `groups.offsets_retention_ms`, which a backup's user need not be able to read.
 const OFFSETS_RETENTION_MS: i64 = 7 * 24 * 60 * 60 * 1000;
+
+/// The loss of records that are due by their timestamps, but were copied too recently for a proof.
+/// That is routine in a young backup. All topics share this loss, so that it keeps few states.
+const PERHAPS_EXPIRED: &str = "records that may have expired";
+
+/// The reason why records have left the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum DropCause {
+    Retention,
+    Unknown,
+    Command,
+}
+
+/// The facts about dropped records, besides their timestamps.
+#[derive(Clone, Copy)]
+struct DropFacts {
+    limits: RetentionLimits,
+    /// The time by which the backup had the records.
+    copied_at: i64,
+    bytes_after: u64,
+    now: i64,
+}
 
 /// Records that leave the backup because the log start has risen.
 struct DroppedRecords<'a> {
@@ -70,8 +94,12 @@ pub(super) fn find(
 ) -> Result<Vec<String>, Failure> {
     let dropped = dropped_records(former, manifest);
     let early = run.progress.each(&dropped, |records| {
-        let name = &records.former.topic.name;
-        Ok((!records.have_expired(run, now)?).then(|| format!("records of {name}")))
+        let copied_at = former.copy_times.copied_by(records.former.at, records.offsets.end);
+        Ok(match records.cause(run, copied_at.unwrap_or(now), now)? {
+            DropCause::Retention => None,
+            DropCause::Unknown => Some(PERHAPS_EXPIRED.to_owned()),
+            DropCause::Command => Some(format!("records of {}", records.former.topic.name)),
+        })
     })?;
     let mut losses: BTreeSet<String> = early.into_iter().flatten().collect();
     losses.extend(of_topics(former, manifest));
@@ -87,16 +115,19 @@ fn of_topics(former: &Manifest, manifest: &Manifest) -> Vec<String> {
         let Some(later) = current.get(&topic.id) else {
             return Some(format!("topic {}", topic.name));
         };
-        let has_records = topic.partitions.iter().any(|it| it.log_start < it.log_end);
         let keeps_less = !restrictions(&topic.config(), &later.config()).is_empty();
-        (has_records && keeps_less).then(|| format!("retention of {}", topic.name))
+        keeps_less.then(|| format!("retention of {}", topic.name))
     };
-    former.topics.iter().filter_map(loss).collect()
+    former.topics.iter().filter(|topic| topic.has_records()).filter_map(loss).collect()
 }
 
-/// The groups that have lost their offsets in a topic which the backup still has.
+/// The groups that have lost their offsets in a topic which has records, and which the backup still
+/// has.
 fn of_groups(former: &Manifest, manifest: &Manifest, now: i64) -> Vec<String> {
-    let topics: BTreeSet<&TopicName> = manifest.topics.iter().map(|topic| &topic.name).collect();
+    let names: BTreeMap<TopicId, _> = manifest.topics.iter().map(|it| (it.id, &it.name)).collect();
+    let with_records = former.topics.iter().filter(|topic| topic.has_records());
+    let current_names: BTreeMap<&TopicName, &TopicName> =
+        with_records.filter_map(|topic| Some((&topic.name, *names.get(&topic.id)?))).collect();
     let groups: BTreeMap<_, _> = manifest.groups.iter().map(|it| (it.name.as_str(), it)).collect();
     let loss = |group: &Group| {
         let current = groups.get(group.name.as_str());
@@ -105,8 +136,7 @@ fn of_groups(former: &Manifest, manifest: &Manifest, now: i64) -> Vec<String> {
         // A queue never expires.
         let is_lost = |offset: &GroupOffset| {
             let is_recent = now.saturating_sub(offset.commit_time) < OFFSETS_RETENTION_MS;
-            topics.contains(&offset.topic)
-                && !kept.contains(&offset.topic)
+            current_names.get(&offset.topic).is_some_and(|name| !kept.contains(name))
                 && (is_recent || group.queue.is_some())
         };
         let kind = if group.queue.is_some() { "queue" } else { "group" };
@@ -120,21 +150,20 @@ impl DroppedRecords<'_> {
         PartitionName::new(self.former.topic, self.former.at.partition)
     }
 
-    fn have_expired(&self, run: &Run<'_>, now: i64) -> Result<bool, Failure> {
-        let config = self.former.topic.config();
-        if !config.cleanup_policy.deletes() {
-            return Ok(false);
+    fn cause(&self, run: &Run<'_>, copied_at: i64, now: i64) -> Result<DropCause, Failure> {
+        let limits = nearly(self.former.topic.config().retention_limits());
+        let bytes_after = live_bytes(self.current.partition);
+        let facts = DropFacts { limits, copied_at, bytes_after, now };
+        let of_new_records = facts.cause(now);
+        if of_new_records == DropCause::Retention || limits.ms.is_none() {
+            return Ok(of_new_records);
         }
-        let bytes_min = u64::try_from(nearly(config.retention_bytes)).ok();
-        if bytes_min.is_some_and(|bytes_min| live_bytes(self.current.partition) >= bytes_min) {
-            return Ok(true);
-        }
-        if config.retention_ms < 0 {
-            return Ok(false);
-        }
-        let is_old = |time: i64| now.saturating_sub(time) >= nearly(config.retention_ms);
         // On a busy topic, the next record is about as old, which spares the read of a large file.
-        Ok(self.next_time(run).is_some_and(is_old) || self.last_time(run)?.is_none_or(is_old))
+        let by_next_record = self.next_time(run).map(|timestamp| facts.cause(timestamp));
+        if let Some(cause @ (DropCause::Retention | DropCause::Unknown)) = by_next_record {
+            return Ok(cause);
+        }
+        Ok(self.last_time(run)?.map_or(DropCause::Retention, |timestamp| facts.cause(timestamp)))
     }
 
     /// The timestamp of the first batch that stays, if the cluster returns that batch.
@@ -176,10 +205,30 @@ impl DroppedRecords<'_> {
     }
 }
 
-/// Nine tenths of a limit, which allows for different clocks and for estimated sizes. A negative
-/// number stays negative.
-const fn nearly(limit: i64) -> i64 {
-    limit - limit / 10
+impl DropFacts {
+    /// The cause for records with this timestamp.
+    fn cause(self, timestamp_ms: i64) -> DropCause {
+        let is_due = |appended_ms, now_ms| {
+            let record =
+                RetainedRecord { timestamp_ms, appended_ms, bytes_after: self.bytes_after };
+            self.limits.exceeded_by(record, Some(now_ms)).is_some()
+        };
+        // A record that was overdue by a whole retention when it was copied must be an import.
+        let long_before_copy = self.copied_at.saturating_sub(self.limits.ms.unwrap_or(0));
+        let is_imported = is_due(timestamp_ms, long_before_copy);
+        if is_due(self.copied_at, self.now) {
+            DropCause::Retention
+        } else if is_due(timestamp_ms, self.now) && !is_imported {
+            DropCause::Unknown
+        } else {
+            DropCause::Command
+        }
+    }
+}
+
+/// Nine tenths of the limits, which allows for different clocks and for estimated sizes.
+fn nearly(RetentionLimits { ms, bytes }: RetentionLimits) -> RetentionLimits {
+    RetentionLimits { ms: ms.map(|ms| ms - ms / 10), bytes: bytes.map(|bytes| bytes - bytes / 10) }
 }
 
 /// The size of the records from the log start on. Within a file, it is estimated by offsets.
@@ -204,9 +253,12 @@ mod tests {
     /// A backup of the topic `t` with these groups.
     fn backup(groups: &Value) -> Manifest {
         let id = "00010203-0405-0607-0809-0a0b0c0d0e0f";
+        let partition = json!({
+            "log_start": 0, "log_end": 1, "leader_epoch": 0, "last_epoch": 0, "segments": [],
+        });
         let topic = json!({
             "name": "t", "id": id, "replication_factor": 1, "is_automatic": true,
-            "settings": {}, "defaults": {}, "partitions": [],
+            "settings": {}, "defaults": {}, "partitions": [partition],
         });
         let backup = json!({
             "cluster": id, "run": 1, "started_at": NOW, "topics": [topic], "groups": groups,
@@ -230,5 +282,25 @@ mod tests {
         ]));
         assert_eq!(of_groups(&former, &backup(&json!([])), NOW), ["group deleted", "queue idle"]);
         assert_eq!(of_groups(&former, &former, NOW), [""; 0]);
+
+        let mut empty = former;
+        empty.topics[0].partitions[0].log_start = 1;
+        assert_eq!(of_groups(&empty, &backup(&json!([])), NOW), [""; 0]);
+    }
+
+    #[test]
+    fn only_an_old_copy_proves_an_expiry() {
+        let limits = RetentionLimits { ms: Some(100), bytes: None };
+        for (age_ms, copy_age_ms, expected) in [
+            (150, 101, DropCause::Retention),
+            (9_000, 101, DropCause::Retention),
+            (150, 100, DropCause::Unknown),
+            (9_000, 100, DropCause::Command),
+            (100, 101, DropCause::Command),
+        ] {
+            let facts =
+                DropFacts { limits, copied_at: NOW - copy_age_ms, bytes_after: 0, now: NOW };
+            assert_eq!(facts.cause(NOW - age_ms), expected, "{age_ms}, {copy_age_ms}");
+        }
     }
 }

@@ -13,6 +13,8 @@ use thalweg_protocol::TopicPartition;
 use thalweg_protocol::batch::HEADER_BYTES;
 use thalweg_protocol::mirror::MIRROR_FIRST_EPOCH;
 
+use super::copy_times::CopyTimes;
+
 /// The format that every release reads.
 const FIRST_FORMAT: u32 = 1;
 
@@ -30,7 +32,7 @@ pub(super) const REPLACE_HINT: &str =
 
 /// The content of the manifest's file.
 #[derive(Serialize, Deserialize)]
-struct Envelope<T, S> {
+struct Envelope<T, S, C> {
     format: u32,
     #[serde(skip_serializing_if = "Option::is_none")]
     claim: Option<Claim>,
@@ -42,6 +44,15 @@ struct Envelope<T, S> {
     /// current state.
     #[serde(skip_serializing_if = "Option::is_none")]
     earlier: Option<StoredStates<S>>,
+    /// Outside of `backup` for the same reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    copy_times: Option<StoredTimes<C>>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredTimes<C> {
+    crc32c: u32,
+    partitions: C,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -103,6 +114,8 @@ pub(super) struct Manifest {
     /// The oldest state comes first.
     #[serde(skip)]
     pub(super) earlier: Vec<EarlierState>,
+    #[serde(skip)]
+    pub(super) copy_times: CopyTimes,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -212,8 +225,9 @@ impl StoredManifest {
                 "has format {format}, and this release reads the formats {FIRST_FORMAT} to {THIRD_FORMAT}: use the release that wrote the backup"
             ));
         }
-        let Envelope::<Manifest, Vec<EarlierState>> { claim, crc32c, backup, earlier, .. } =
+        let envelope: Envelope<Manifest, Vec<EarlierState>, CopyTimes> =
             serde_json::from_str(text).map_err(damaged)?;
+        let Envelope { claim, crc32c, backup, earlier, copy_times, .. } = envelope;
         let is_intact = match &backup {
             Some(backup) => checksum(backup) == crc32c,
             None => claim.is_some() && crc32c == 0,
@@ -224,7 +238,10 @@ impl StoredManifest {
             ));
         }
         let earlier = earlier.map(|earlier| earlier.states).unwrap_or_default();
-        let backup = backup.map(|backup| Manifest { earlier, ..backup });
+        // Without the times, updates only keep more earlier states. So damage stops no restore.
+        let copy_times = copy_times.filter(|times| checksum(&times.partitions) == times.crc32c);
+        let copy_times = copy_times.map(|times| times.partitions).unwrap_or_default();
+        let backup = backup.map(|backup| Manifest { earlier, copy_times, ..backup });
         let states = backup.iter().flat_map(Manifest::states);
         if let Some(PartitionRef { topic, at, .. }) =
             states.flat_map(Manifest::partitions).find(|it| !it.partition.is_gapless())
@@ -294,6 +311,19 @@ impl Manifest {
         })
     }
 
+    /// Notes that the backup has all its records by `now`. Only an age limit needs that time.
+    pub(super) fn note_copy_times(&mut self, former: Option<&Self>, now: i64) {
+        let former = former.map(|former| &former.copy_times);
+        for topic in &self.topics {
+            let Some(retention_ms) = topic.config().retention_limits().ms else { continue };
+            for (index, copy) in (0..).zip(&topic.partitions) {
+                let partition = TopicPartition::new(topic.id, PartitionIndex::new(index));
+                let offsets = copy.log_start..copy.log_end;
+                self.copy_times.add(former, partition, offsets, retention_ms, now);
+            }
+        }
+    }
+
     /// The size of all segments.
     pub(super) fn bytes(&self) -> u64 {
         self.segments().map(|it| it.segment.bytes).fold(0, u64::saturating_add)
@@ -303,6 +333,11 @@ impl Manifest {
 impl Topic {
     pub(super) fn config(&self) -> TopicConfig {
         TopicConfig::resolve(&TopicOverrides::stored(self.defaults.clone()), &self.settings)
+    }
+
+    /// Also counts the records that `--without-remote` has left in the store.
+    pub(super) fn has_records(&self) -> bool {
+        self.partitions.iter().any(|it| it.remote_start.unwrap_or(it.log_start) < it.log_end)
     }
 
     pub(super) fn is_tiered(&self) -> bool {
@@ -374,7 +409,10 @@ fn encode(backup: Option<&Manifest>, claim: Option<Claim>) -> String {
         backup.map_or((SECOND_FORMAT, 0), |backup| (backup.format(), checksum(backup)));
     let states = backup.map(|backup| &backup.earlier).filter(|states| !states.is_empty());
     let earlier = states.map(|states| StoredStates { crc32c: checksum(states), states });
-    let envelope = Envelope { format, claim, crc32c, backup, earlier };
+    let times = backup.map(|backup| &backup.copy_times).filter(|times| !times.is_empty());
+    let copy_times =
+        times.map(|partitions| StoredTimes { crc32c: checksum(partitions), partitions });
+    let envelope = Envelope { format, claim, crc32c, backup, earlier, copy_times };
     serde_json::to_string_pretty(&envelope).expect("all keys are texts") + "\n"
 }
 
@@ -399,5 +437,23 @@ pub(super) mod as_text {
         T: FromStr<Err: Display>,
     {
         String::deserialize(from)?.parse().map_err(D::Error::custom)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The file was written from `docs/formats/disk-format.md`, not by this code.
+    const GOLDEN: &str = include_str!("../../tests/golden/manifest-with-copy-times.json");
+
+    #[test]
+    fn copy_times_are_golden_and_ignored_after_damage() {
+        let decode = |text: &str| StoredManifest::decode(text).unwrap().manifest.unwrap();
+        let manifest = decode(GOLDEN);
+        let partition = manifest.partitions().next().unwrap().at;
+        assert_eq!(manifest.copy_times.copied_by(partition, 3), Some(1_799_030_438_760));
+        assert_eq!(manifest.encode(), GOLDEN);
+        assert!(decode(&GOLDEN.replace("1799030438760", "1")).copy_times.is_empty());
     }
 }

@@ -72,7 +72,7 @@ impl Progress {
         self.bar.inc(bytes);
     }
 
-    fn check(&self) -> Result<(), Failure> {
+    pub(super) fn check(&self) -> Result<(), Failure> {
         self.failure.get().map_or(Ok(()), |text| Err(Failure::failed(text)))
     }
 

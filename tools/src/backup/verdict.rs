@@ -9,7 +9,7 @@
 //! | before any copy | [`InventoryFacts`] |
 //! | before the copy of a partition | [`LogFacts`], and then [`ReuseFacts`] |
 //! | during that copy | [`of_damage`], [`of_compacted_copy`], and `queue_logs.rs` |
-//! | before the manifest is replaced | [`of_manifest`], and `losses.rs` |
+//! | before the manifest is replaced | [`of_manifest`], [`of_deleted_topics`], and `losses.rs` |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -114,6 +114,8 @@ impl ClusterFacts<'_> {
 pub(super) struct InventoryFacts<'a> {
     pub(super) former: Option<&'a Manifest>,
     pub(super) partition_counts: BTreeMap<TopicId, usize>,
+    /// The topics of the former run that the cluster has deleted.
+    pub(super) deleted_topics: BTreeSet<TopicId>,
     pub(super) is_without_remote: bool,
     pub(super) has_access: bool,
     pub(super) has_settings: bool,
@@ -157,7 +159,7 @@ impl InventoryFacts<'_> {
     fn judge_former_topics(&self, former: &Manifest, verdict: &mut Verdict) {
         let mut missing = Vec::new();
         let mut shortened = Vec::new();
-        for topic in &former.topics {
+        for topic in former.topics.iter().filter(|topic| !self.deleted_topics.contains(&topic.id)) {
             let Some(&copied) = self.partition_counts.get(&topic.id) else {
                 missing.push(topic);
                 continue;
@@ -189,6 +191,11 @@ impl InventoryFacts<'_> {
             verdict.add(Finding::new(backup::HIDDEN_SETTINGS, subject));
         }
     }
+}
+
+/// The verdict on giving up these topics of the former run.
+pub(super) fn of_deleted_topics(deleted: &[&Topic]) -> Verdict {
+    of_topics(backup::DELETED_TOPIC, deleted, "topic")
 }
 
 /// A finding for each topic. Its detail `topics` counts the topics with this noun.

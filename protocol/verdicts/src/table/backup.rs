@@ -41,14 +41,11 @@ codes! {
     UNCHECKED_METADATA = "unchecked-metadata", Unknown, Warn,
         "the cluster's metadata was not checked: {cause}", "";
 
-    /// The backup has a topic that this run does not copy. The topic was deleted, or its user may
-    /// not see it, or `--topic` does not name it. A pruned topic stays in an earlier state.
+    /// The backup has a topic that the user of this run may not see, or that `--topic` does not
+    /// name. A pruned topic stays in an earlier state.
     MISSING_TOPIC = "missing-topic", Lost, RefuseWithout(PRUNE),
-        "the backup would lose {topics} that the cluster has deleted or that this run leaves out: \
-         {subjects}",
-        KEEP_OR_PRUNE,
-        accepted: "this run gives up {topics} that the cluster has deleted or that the run leaves \
-         out: {subjects}";
+        "the backup would lose {topics} that this run leaves out: {subjects}", KEEP_OR_PRUNE,
+        accepted: "this run gives up {topics} that it leaves out: {subjects}";
 
     /// A topic has fewer partitions than in the backup, as after a start from an older data folder.
     MISSING_PARTITION = "missing-partition", Lost, RefuseWithout(PRUNE),
@@ -193,6 +190,14 @@ codes! {
         "the older records of tiered topics are only in their store, so this backup does not \
          protect them against the deletion of their topic, nor against the loss of the store",
         "";
+
+    /// The cluster has deleted a topic of the backup. Only the loss of that topic is refused: the
+    /// run keeps its last copy, updates all other topics, and then fails. A pruned topic stays in
+    /// an earlier state, unless it was empty.
+    DELETED_TOPIC = "deleted-topic", Lost, RefuseWithout(PRUNE),
+        "the backup is up to date, but it keeps {topics} that the cluster has deleted: {subjects}",
+        "\n  hint: after a mistake, see `thalweg trash list`; otherwise give them up with --prune",
+        accepted: "this run gives up {topics} that the cluster has deleted: {subjects}";
 
     /// The backup follows the deletions of the cluster. Retention is the usual cause, so the
     /// message is only a note. After any other deletion, the records stay in an earlier state.

@@ -8,6 +8,7 @@ use thalweg_verdicts::Handling;
 use thalweg_verdicts::table::backup::PRUNE;
 
 use super::*;
+use crate::backup::copy_times::CopyTimes;
 use crate::backup::losses;
 use crate::backup::manifest::AccessFile;
 
@@ -46,6 +47,7 @@ fn manifest(topics: Vec<Topic>) -> Manifest {
         access: None,
         settings: BTreeMap::new(),
         earlier: Vec::new(),
+        copy_times: CopyTimes::default(),
     }
 }
 
@@ -70,6 +72,7 @@ fn inventory<'a>(former: Option<&'a Manifest>, topics: &[Topic]) -> InventoryFac
     InventoryFacts {
         former,
         partition_counts: topics.iter().map(|topic| (topic.id, topic.partitions.len())).collect(),
+        deleted_topics: BTreeSet::new(),
         is_without_remote: false,
         has_access: true,
         has_settings: true,
@@ -141,6 +144,18 @@ fn missing_topics_and_partitions_need_prune() {
     assert!(verdict.names_record("t1", 1, 0) && !verdict.names_record("t1", 0, 0));
     assert_eq!(verdict.rule(&[]).refusals.len(), 2);
     assert_eq!(verdict.rule(&[PRUNE]).warnings.len(), 2);
+}
+
+#[test]
+fn deleted_topic_is_judged_only_after_the_copy() {
+    let former = manifest(vec![topic(1, vec![copy(0..2)])]);
+    let deleted = &former.topics[0];
+    let facts =
+        InventoryFacts { deleted_topics: [deleted.id].into(), ..inventory(Some(&former), &[]) };
+    check(&facts.verdict(), &[]);
+    let verdict = of_deleted_topics(&[deleted]);
+    check(&verdict, &[backup::DELETED_TOPIC]);
+    assert!(verdict.names_record("t1", 0, 0) && verdict.rule(&[PRUNE]).refusals.is_empty());
 }
 
 #[test]

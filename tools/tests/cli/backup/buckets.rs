@@ -103,6 +103,24 @@ fn bucket_is_updated_merged_and_restored() {
 }
 
 #[test]
+#[ignore = "slow: the client asks again for a topic that is unknown"]
+fn deletion_during_a_run_stops_no_other_topic() {
+    let (site, bucket) = started();
+    let at = bucket.at("backup");
+    site.run("topic create orders --partitions 3").good();
+    create(&site, &at);
+    site.run("topic create scratch --partitions 6").good();
+    site.produce("orders", "tea\n");
+    site.produce("events", "two\n");
+    // The run has listed the topics when it claims the backup.
+    let held = Held::start(&site, "create", Gate::start(&bucket, PUT_MANIFEST, 0));
+    site.run("topic delete events scratch --yes").good();
+    held.finish().failed(1, &["keeps 1 topic that the cluster has deleted: events"]);
+    let copy = restored(&site, &at, "copy");
+    assert_eq!([values(&copy, "orders"), values(&copy, "events")], ["tea\n", "one\n"]);
+}
+
+#[test]
 fn folder_url_is_private_and_repaired() {
     let (site, _) = started();
     let at = format!("file://{}", site.path("backup").display());
@@ -313,8 +331,9 @@ fn wrong_urls_and_options_change_nothing() {
         let refused = site.run(&format!("backup create {arguments}")).failed(code, &[cause]);
         assert!(!refused.stderr.contains("canary"), "{refused:?}");
     }
-    site.run("topic delete events --yes").good();
-    site.run(&format!("backup create {}", bucket.at("all/backup"))).failed(1, &["would lose"]);
+    site.run("topic create other").good();
+    let partial = format!("backup create {} --topic other", bucket.at("all/backup"));
+    site.run(&partial).failed(1, &["would lose"]);
     assert_eq!((bucket.mock().keys(), bucket.mock().requests("PUT")), before);
 }
 

@@ -5,6 +5,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 use thalweg_harness::{Broker, until_blocking};
+use thalweg_operations::clock::wall_clock;
 
 use super::store::Bucket;
 use super::{Site, describe, values};
@@ -83,6 +84,32 @@ fn each_kind_of_mistake_keeps_a_state() {
 }
 
 #[test]
+fn deletion_of_imported_records_keeps_a_state() {
+    let site = Site::start();
+    site.run("topic create quakes").good();
+    let of_2018 = "{\"time\":1517443200000}\n";
+    site.produce("quakes --timestamp-field time", of_2018);
+    site.produce("quakes --timestamp-field time", of_2018);
+    update(&site, "backup");
+    for (before, state) in [("1", 1), ("end", 2)] {
+        site.run(&format!("topic delete-records quakes --before {before} --yes")).good();
+        assert_eq!(update(&site, "backup")["kept_state"], state);
+    }
+    assert_eq!(states(&site, "backup")["1"], json!(["records of quakes"]));
+    assert_eq!(values(&restored(&site, "backup", 1), "quakes"), of_2018.repeat(2));
+}
+
+#[test]
+fn pruned_empty_topic_keeps_no_state() {
+    let site = Site::backed_up();
+    site.run("topic create scratch").good();
+    update(&site, "backup");
+    site.run("topic delete scratch --yes").good();
+    let pruned = update(&site, "backup --prune");
+    assert_eq!((&pruned["topics"], &pruned["kept_state"]), (&1.into(), &Value::Null));
+}
+
+#[test]
 #[ignore = "slow: waits for retention"]
 fn retention_keeps_no_state() {
     let site = Site::start_set(&["storage.retention_check_interval_ms=100ms"]);
@@ -93,7 +120,9 @@ fn retention_keeps_no_state() {
     site.produce("sized", &line.repeat(10));
     let log_start = |topic| describe(&site.broker, topic)["partitions"][0]["log_start"].clone();
     // A slow machine may take longer for the first run than the record lives.
+    let mut retention_ms = 0;
     for seconds in [2, 8, 32, 128] {
+        retention_ms = seconds * 1_000;
         site.run(&format!("topic alter aged --config retention.ms={seconds}s")).good();
         site.produce("aged", "one\n");
         update(&site, "backup --drop-earlier");
@@ -103,6 +132,9 @@ fn retention_keeps_no_state() {
         }
     }
     let end = site.manifest()["backup"]["topics"][0]["partitions"][0]["log_end"].clone();
+    // The backup knows only that the record was appended before its copy.
+    let copied = wall_clock();
+    until_blocking("the copy is due", || wall_clock().since(copied) >= retention_ms);
     until_blocking("both topics have lost records", || {
         site.produce("sized", &line.repeat(20));
         log_start("aged") == end && log_start("sized") != 0

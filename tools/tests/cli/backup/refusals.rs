@@ -4,7 +4,7 @@ use std::fs;
 
 use thalweg_harness::{Broker, copy_folder, run, thalweg};
 
-use super::{Site, files, values};
+use super::{Site, describe, files, values};
 
 const RESTORE: &str = "backup restore backup --data-dir copy";
 
@@ -136,20 +136,59 @@ fn wrong_folders_and_topics_change_nothing() {
 #[test]
 fn deleted_topic_leaves_the_backup_only_with_prune() {
     let site = Site::backed_up();
-    site.run("topic delete events --yes").good();
-    site.run("backup create backup").failed(1, &["would lose 1 topic", "events", "--prune"]);
-    site.run("topic create events").good();
     site.run("topic create other").good();
-    site.run("backup create backup").failed(1, &["would lose 1 topic"]);
-    assert_eq!(values(&site.restored("copy"), "events"), "one\ntwo\n");
+    site.run("consume events --group readers --count 1").good();
+    site.run("backup create backup").good();
+    site.run("backup create backup --topic other").failed(1, &["would lose 1 topic", "events"]);
+    site.run("topic delete events --yes").good();
+    let kept = ["keeps 1 topic", "events", "trash list", "--prune"];
+    for options in ["", "--topic events --topic other"] {
+        site.produce("other", "more\n");
+        site.run(&format!("backup create backup {options}")).failed(1, &kept);
+    }
+    assert_eq!(site.manifest().get("earlier"), None);
+    let copy = site.restored("copy");
+    assert_eq!(values(&copy, "other"), "more\nmore\n");
+    assert_eq!(copy.run(&["consume", "events", "--group", "readers"]).good().stdout, "two\n");
+    site.run("topic delete other --yes").good();
+    site.run("topic create events").good();
     let pruned = site.run("backup create backup --prune --topic events --output json").good();
     // The note about the earlier state follows the replacement of the manifest.
     let (before, _) = pruned.stderr.split_once("note: until").unwrap();
-    assert!(before.contains("warning: this run gives up 1 topic"), "{pruned:?}");
+    assert!(before.contains("warning: this run gives up 2 topics"), "{pruned:?}");
     let pruned = pruned.json();
-    assert_eq!((&pruned["topics"], site.segments().len()), (&1.into(), 1));
+    assert_eq!((&pruned["topics"], site.segments().len()), (&1.into(), 3));
     site.run("backup create backup --topic events --drop-earlier").good();
     assert_eq!(site.segments().len(), 0);
+}
+
+#[test]
+fn deleted_topic_stays_beside_its_namesake() {
+    let site = Site::backed_up();
+    site.run("consume events --group readers --count 1").good();
+    site.run("backup create backup").good();
+    let kept =
+        format!("events.deleted-{}", describe(&site.broker, "events")["id"].as_str().unwrap());
+    site.run("topic delete events --yes").good();
+    site.run("topic create events").good();
+    site.produce("events", "newer\n");
+    for _ in 0..2 {
+        site.run("backup create backup").failed(1, &["keeps 1 topic", &kept]);
+    }
+    assert_eq!(site.manifest().get("earlier"), None);
+    let copy = site.restored("copy");
+    assert_eq!(values(&copy, "events"), "newer\n");
+    assert_eq!(copy.run(&["consume", &kept, "--group", "readers"]).good().stdout, "two\n");
+}
+
+#[test]
+fn topic_from_the_trash_continues_its_copy() {
+    let site = Site::backed_up();
+    site.run("topic delete events --yes").good();
+    site.run("backup create backup").failed(1, &["keeps 1 topic"]);
+    site.run("trash restore events").good();
+    let updated = site.run("backup create backup --output json").good().json();
+    assert_eq!((&updated["topics"], &updated["copied_bytes"]), (&1.into(), &0.into()));
 }
 
 #[test]
