@@ -30,6 +30,9 @@ pub struct InvalidRecords {
     pub is_refused: bool,
     /// The number of records. A record counts again when it is sent again.
     pub records: u64,
+    /// The number of all records in their batches, which a refusal fails as a whole. A broker of
+    /// release 0.5.0 counts only the invalid records.
+    pub batch_records: u64,
     /// The time of the last record.
     pub last_seen: TimestampMs,
     /// The fault of the last batch with its remedy. Contains nothing of the payload.
@@ -68,11 +71,14 @@ fn summed(mut entries: Vec<InvalidRecordsEntry>) -> Vec<InvalidRecords> {
             reason: entry.reason,
             is_refused: entry.is_refused,
             records: 0,
+            batch_records: 0,
             last_seen: entry.last_seen,
             message: entry.message,
         };
         let sum = sums.entry(key).or_insert(newest);
         sum.records = sum.records.saturating_add(entry.records);
+        let batch_records = entry.batch_records.max(entry.records);
+        sum.batch_records = sum.batch_records.saturating_add(batch_records);
     }
     let mut sums: Vec<_> = sums.into_values().collect();
     sums.sort_by_key(|sum| Reverse(sum.last_seen));
@@ -94,12 +100,15 @@ mod tests {
             reason: "no_schema_id".to_owned(),
             is_refused: true,
             records,
+            batch_records: if ms == 10 { 0 } else { 100 },
             last_seen: TimestampMs::new(ms),
             message: format!("at {ms}"),
         };
         let sums = summed(vec![entry("shop", 1, 10), entry("mail", 2, 20), entry("shop", 4, 30)]);
-        let sums: Vec<_> =
-            sums.iter().map(|it| (&*it.client_id, it.records, &*it.message)).collect();
-        assert_eq!(sums, [("shop", 5, "at 30"), ("mail", 2, "at 20")]);
+        let sums: Vec<_> = sums
+            .iter()
+            .map(|it| (&*it.client_id, it.records, it.batch_records, &*it.message))
+            .collect();
+        assert_eq!(sums, [("shop", 5, 101, "at 30"), ("mail", 2, 100, "at 20")]);
     }
 }

@@ -207,7 +207,7 @@ apis! {
     /// Commits the offsets that a group has in another cluster.
     CopyOffsets(CopyOffsetsRequest) = 103, "copy_offsets", 0..=1;
     /// The clients that have recently sent records without a schema of their topic.
-    DescribeInvalidRecords(DescribeInvalidRecordsRequest) = 104, "describe_invalid_records", 0..=0;
+    DescribeInvalidRecords(DescribeInvalidRecordsRequest) = 104, "describe_invalid_records", 0..=1;
     /// A step of the merge of a deleted topic with the newer topic of its name.
     MergeTopic(MergeTopicRequest) = 105, "merge_topic", 0..=0;
     /// Reads, checks or appends the batches of a merge.

@@ -135,7 +135,8 @@ fn describe_validation(validation: &Validation, console: &mut Console) -> std::i
     if validation.clients.is_empty() {
         return console.line("the brokers remember no invalid record");
     }
-    let heads = ["client", "user", "?host", "#records", "outcome", "last", "~reason"];
+    let heads =
+        ["client", "user", "?host", "#records", "#in batches of", "outcome", "last", "~reason"];
     let mut table = Table::new(&heads);
     for client in &validation.clients {
         table.row([
@@ -143,6 +144,7 @@ fn describe_validation(validation: &Validation, console: &mut Console) -> std::i
             client.user.clone(),
             client.host.clone(),
             values::grouped(client.records),
+            values::grouped(client.batch_records),
             client.outcome().to_owned(),
             client.last(),
             client.problem(),

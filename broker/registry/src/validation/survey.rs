@@ -145,6 +145,8 @@ impl Claims {
             first: i32::MAX,
             schema: None,
             records: 0,
+            // The end of the batch has ended the last run.
+            batch_records: self.current_start.unsigned_abs().into(),
             indexes: Vec::new(),
         }
     }

@@ -63,6 +63,8 @@ pub struct Finding {
     /// The schema that the first record names.
     pub schema: Option<SchemaKey>,
     pub records: u64,
+    /// The number of all records in the batch.
+    pub batch_records: u64,
     /// The indexes of the records, in no order. A large batch may have further records.
     pub(super) indexes: Vec<i32>,
 }

@@ -93,6 +93,8 @@ pub struct InvalidClient {
     /// False if the records were stored, and only counted.
     pub refused: bool,
     pub records: u64,
+    /// The number of all records in their batches, which a refusal fails as a whole.
+    pub batch_records: u64,
     /// The time of the latest record, in milliseconds since 1970.
     pub last_seen: i64,
     /// The error for the latest record, with its remedy.
@@ -109,6 +111,7 @@ impl InvalidClient {
             reason: found.reason,
             refused: found.is_refused,
             records: found.records,
+            batch_records: found.batch_records,
             last_seen: found.last_seen.get(),
             message: found.message,
         }

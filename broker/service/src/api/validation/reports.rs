@@ -49,6 +49,7 @@ struct Key {
 
 struct Entry {
     records: u64,
+    batch_records: u64,
     last_seen: TimestampMs,
     expiry: Monotonic,
     /// The earliest time for its next log line.
@@ -100,10 +101,21 @@ impl Reports {
             let oldest = oldest.clone();
             entries.remove(&oldest);
         }
-        let new = Entry { records: 0, last_seen, expiry: now, log_at: now, message: String::new() };
+        let new = Entry {
+            records: 0,
+            batch_records: 0,
+            last_seen,
+            expiry: now,
+            log_at: now,
+            message: String::new(),
+        };
         let entry = entries.entry(key).or_insert(new);
-        let earlier = if now < entry.expiry { entry.records } else { 0 };
-        entry.records = earlier.saturating_add(report.finding.records);
+        if now >= entry.expiry {
+            entry.records = 0;
+            entry.batch_records = 0;
+        }
+        entry.records = entry.records.saturating_add(report.finding.records);
+        entry.batch_records = entry.batch_records.saturating_add(report.finding.batch_records);
         entry.last_seen = last_seen;
         entry.expiry = now.plus(KEPT_FOR);
         report.message.clone_into(&mut entry.message);
@@ -134,6 +146,7 @@ impl Reports {
                 records: entry.records,
                 last_seen: entry.last_seen,
                 message: entry.message.clone(),
+                batch_records: entry.batch_records,
             })
         };
         entries.iter().filter_map(describe).collect()
@@ -156,7 +169,8 @@ mod tests {
     fn finding() -> Finding {
         let mut survey = Survey::new(None, Some(Subjects::All));
         survey.visit(0, None, Some(b"text"), HeadersRef::default());
-        survey.finish(1);
+        survey.visit(1, None, None, HeadersRef::default());
+        survey.finish(2);
         let mut known = KnownSchemas::default();
         known.judge(&survey, known.arrival()).findings.remove(0)
     }
@@ -193,5 +207,6 @@ mod tests {
         clock.advance(KEPT_FOR);
         note(&reports, "steady");
         assert_eq!(clients(&reports), [("steady".to_owned(), 1)].into());
+        assert_eq!(reports.list(|_| Some(String::new()))[0].batch_records, 2);
     }
 }

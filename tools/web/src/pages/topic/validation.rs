@@ -50,6 +50,7 @@ fn table(clients: &[InvalidClient]) -> Markup {
         div.scroll { table #invalid-records {
             thead { tr {
                 th { "Client" } th.wide { "User" } th.wide { "Host" } th.num { "Records" }
+                th.num.wide title="A refusal fails all records of these batches" { "In batches of" }
                 th { "Outcome" } th.num.wide { "Last" } th.grow { "Reason" }
             } }
             tbody { @for client in clients.iter().take(CLIENTS_MAX) {
@@ -58,6 +59,7 @@ fn table(clients: &[InvalidClient]) -> Markup {
                     td.wide { (ui::name(&client.user)) }
                     td.mono.wide { (client.host) }
                     td.num { (values::grouped(client.records)) }
+                    td.num.wide { (values::grouped(client.batch_records)) }
                     td { (ui::badge(if client.refused { Tone::Bad } else { Tone::Warn }, client.outcome())) }
                     td.num.wide { (client.last()) }
                     td.grow title=(client.message) { (client.problem()) }
