@@ -193,6 +193,9 @@ settings! {
         /// broker never syncs. Only the code that owns the folder sets this; it must never become
         /// a setting.
         is_temporary: bool,
+        /// Whether no other broker may join. Through `serve --temporary`, anybody could add an
+        /// admin to the metadata that the other broker keeps.
+        stays_alone: bool,
     }
 }
 

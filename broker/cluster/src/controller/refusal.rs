@@ -121,6 +121,10 @@ pub enum Refusal {
         expected: ClusterId,
         found: ClusterId,
     },
+    #[error(
+        "the broker to join runs with --temporary, so it accepts no other broker: start it with a data folder instead, and empty this broker's folder"
+    )]
+    TemporaryCluster,
     /// The broker's number is negative.
     #[error("broker id {broker} is negative; ids start at 0")]
     BrokerId { broker: BrokerId },
@@ -375,6 +379,7 @@ impl Refusal {
             | Self::GroupConfig { .. } => ErrorCode::InvalidConfig,
             Self::Internal { .. }
             | Self::ForeignCluster { .. }
+            | Self::TemporaryCluster
             | Self::BrokerId { .. }
             | Self::UnknownBroker { .. }
             | Self::LiveBroker { .. }

@@ -38,6 +38,8 @@ pub struct Rules {
     pub has_store: bool,
     /// Whether the broker has a `schema_registry.url`, and so uses another schema registry.
     pub has_other_registry: bool,
+    /// Whether the broker belongs to a test, and accepts no other broker.
+    pub stays_alone: bool,
     /// The first producer id if the cluster is new.
     pub producer_id_first: ProducerId,
     /// The metadata version if the cluster is new.
@@ -64,6 +66,7 @@ impl Rules {
             topic_defaults: config.topic_defaults.clone(),
             has_store: config.tiering.url.is_some(),
             has_other_registry: config.schema_registry.url.is_some(),
+            stays_alone: config.stays_alone,
             producer_id_first: ProducerId::new(0),
             metadata_version_first: config.initial_metadata_version.unwrap_or(METADATA_VERSION),
             balance_first: config.initial_balance,

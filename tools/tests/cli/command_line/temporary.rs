@@ -105,6 +105,18 @@ fn only_the_temporary_broker_never_syncs() {
 }
 
 #[test]
+fn no_server_joins_a_temporary_broker() {
+    let temporary = tempdir().unwrap();
+    let data = tempdir().unwrap();
+    let broker = Started::new(&mut serve(&temporary));
+    let mut server = thalweg();
+    server.args(["serve", "--listen=127.0.0.1:0", "--http=127.0.0.1:0", "--join"]);
+    server.arg(&broker.address).arg("--data-dir").arg(data.path());
+    run(&mut server, b"").failed(1, &["runs with --temporary"]);
+    broker.stop();
+}
+
+#[test]
 fn anybody_manages_access_on_a_temporary_broker() {
     let temporary = tempdir().unwrap();
     let broker = Started::new(&mut serve(&temporary));
