@@ -38,6 +38,12 @@ pub trait Caller {
     /// The error has `description` in place of a topic that the caller may not describe.
     fn require(&self, need: Need<'_>, description: &str) -> Result<(), String>;
 
+    /// The reason why a protected topic forbids the permanent deletion of the subject with this
+    /// name, which has no context.
+    fn protection_of(&self, _subject: &str) -> Option<String> {
+        None
+    }
+
     /// Reports a risk of an accepted call. Confluent's responses have no place for a warning.
     fn warn(&self, _warning: &str) {}
 }

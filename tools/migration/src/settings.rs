@@ -255,7 +255,7 @@ impl Settings {
 }
 
 /// Gives Redpanda's settings the names of Confluent. Redpanda lists both names, and the default of
-/// one name must not override the value of the other.
+/// one name must not override the value of the other. Either name's `true` counts.
 ///
 /// With `brings_schemas`, also lists the missing defaults, so that a mirror follows a reset.
 fn comparable(source: &[Setting], brings_schemas: bool) -> Vec<Setting> {
@@ -263,7 +263,8 @@ fn comparable(source: &[Setting], brings_schemas: bool) -> Vec<Setting> {
     let mut settings = source.to_vec();
     for (synonym, name) in SYNONYMS {
         settings.retain(|setting| setting.name != synonym);
-        if let Some(setting) = own(synonym).filter(|_| own(name).is_none()) {
+        let counts = |setting: &&Setting| own(name).is_none() || setting.value == "true";
+        if let Some(setting) = own(synonym).filter(counts) {
             settings.retain(|other| other.name != name);
             settings.push(Setting { name: name.to_owned(), ..setting.clone() });
         }
@@ -287,10 +288,6 @@ fn normal(name: &str, value: &str) -> Option<String> {
 
 pub(crate) fn setting<'a>(topic: &'a DescribedTopic, name: &str) -> Option<&'a str> {
     topic.configs.iter().find(|it| it.key == name).map(|it| it.value.as_str())
-}
-
-pub(crate) fn has_policy(topic: &DescribedTopic, policy: &str) -> bool {
-    setting(topic, "cleanup.policy").is_some_and(|value| value.contains(policy))
 }
 
 /// In Redpanda, a negative time keeps tombstones for ever.
@@ -374,7 +371,7 @@ mod tests {
             "!redpanda.key.schema.id.validation=true",
         ]);
         let with_schemas = Settings::of("orders", &source, &[], true);
-        assert_eq!(created(&with_schemas), ["confluent.value.schema.validation=true"]);
+        assert_eq!(created(&with_schemas), VALIDATION.map(|name| format!("{name}=true")));
         assert_eq!(with_schemas.warnings("orders"), [""; 0]);
         let alone = Settings::of("orders", &source, &[], false);
         assert_eq!(created(&alone), [""; 0]);

@@ -74,7 +74,8 @@ pub use topic_mirror::{MirrorSettings, MirrorState};
 pub use topic_protection::{asks_for_protection, is_protected, missing_for_protection};
 pub use topic_restrictions::{Restriction, restrictions};
 pub use topic_validation::{
-    SchemaValidation, SubjectStrategy, VALIDATION_SETTINGS, ValidationAction,
+    SchemaValidation, SubjectStrategy, VALIDATION_SETTINGS, ValidationAction, is_subject_of,
+    omitted_validation,
 };
 pub use topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType,

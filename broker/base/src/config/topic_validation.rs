@@ -1,5 +1,5 @@
 //! The settings with which a topic demands registered schemas, under Confluent's and Redpanda's
-//! names. If a topic has both names of a setting, Confluent's name counts.
+//! names. Either vendor's `true` switches a check on. Of two strategies, Confluent's counts.
 //!
 //! They have no default for all topics, which would break the topics of Connect and Streams.
 
@@ -75,18 +75,49 @@ pub struct SchemaValidation {
 impl SchemaValidation {
     /// Reads the topic's own settings. `None` if the topic checks nothing.
     pub fn of(own: &BTreeMap<String, String>) -> Option<Self> {
-        let text = |names: &[&str]| names.iter().find_map(|name| Some(own.get(*name)?.trim()));
+        let text = |name: &&str| own.get(*name).map(|text| text.trim());
         let says = |names: &[&str], word: &str| {
-            text(names).is_some_and(|text| text.eq_ignore_ascii_case(word))
+            names.iter().filter_map(text).any(|text| text.eq_ignore_ascii_case(word))
         };
-        let strategy =
-            |names: &[&str]| text(names).and_then(SubjectStrategy::parse).unwrap_or_default();
+        let strategy = |names: &[&str]| {
+            names.iter().find_map(text).and_then(SubjectStrategy::parse).unwrap_or_default()
+        };
         let key = says(&KEY_VALIDATION, "true").then(|| strategy(&KEY_STRATEGY));
         let value = says(&VALUE_VALIDATION, "true").then(|| strategy(&VALUE_STRATEGY));
         let counts = says(&[VALIDATION_ACTION], "count");
         let action = if counts { ValidationAction::Count } else { ValidationAction::Reject };
         key.or(value).map(|_| Self { key, value, action })
     }
+}
+
+/// The settings for validation that a topic keeps when `new` replaces all its `former` settings. A
+/// tool may not know these settings, so their absence is no decision. Either vendor's name of a
+/// setting replaces both names.
+pub fn omitted_validation(
+    former: &BTreeMap<String, String>,
+    new: &BTreeMap<String, String>,
+) -> BTreeMap<String, String> {
+    let settings: [&[&str]; 5] =
+        [&KEY_VALIDATION, &KEY_STRATEGY, &VALUE_VALIDATION, &VALUE_STRATEGY, &[VALIDATION_ACTION]];
+    let is_omitted = |names: &&[&str]| names.iter().all(|name| !new.contains_key(*name));
+    let names = settings.into_iter().filter(is_omitted).flatten();
+    let entries = names.filter_map(|name| former.get_key_value(*name));
+    let omitted: BTreeMap<_, _> =
+        entries.map(|(key, value)| (key.clone(), value.clone())).collect();
+    let mut merged = new.clone();
+    merged.extend(omitted.clone());
+    if SchemaValidation::of(&merged).is_some() { omitted } else { BTreeMap::new() }
+}
+
+/// Whether the records of the topic with these settings of its own may name the schemas of the
+/// subject with this name, which has no context.
+pub fn is_subject_of(subject: &str, topic: &str, own: &BTreeMap<String, String>) -> bool {
+    let ending = subject.strip_prefix(topic).and_then(|rest| rest.strip_prefix('-'));
+    let validation = SchemaValidation::of(own);
+    let uses = |strategy| validation.is_some_and(|it| [it.key, it.value].contains(&Some(strategy)));
+    matches!(ending, Some("key" | "value"))
+        || (ending.is_some() && uses(SubjectStrategy::TopicRecordName))
+        || uses(SubjectStrategy::RecordName)
 }
 
 #[cfg(test)]
@@ -120,10 +151,26 @@ mod tests {
     }
 
     #[test]
-    fn confluents_name_counts_first() {
-        let both =
-            "confluent.value.schema.validation=false redpanda.value.schema.id.validation=true";
-        assert_eq!(read(both), Ok(None));
+    fn true_of_either_vendor_counts() {
+        for both in [
+            "confluent.value.schema.validation=false redpanda.value.schema.id.validation=true",
+            "confluent.value.schema.validation=true redpanda.value.schema.id.validation=false",
+        ] {
+            assert_eq!(read(both).unwrap().unwrap().value, Some(TopicName), "{both}");
+        }
+    }
+
+    #[test]
+    fn strategy_decides_which_subjects_a_topic_has() {
+        let subjects = |strategy: &str| {
+            let own = [(VALUE_VALIDATION[0], "true"), (VALUE_STRATEGY[0], strategy)];
+            let own = own.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+            ["a-key", "a-value", "a-shop.Order", "ab-value"].map(|it| is_subject_of(it, "a", &own))
+        };
+        assert_eq!(subjects("TopicNameStrategy"), [true, true, false, false]);
+        assert_eq!(subjects("TopicRecordNameStrategy"), [true, true, true, false]);
+        assert_eq!(subjects("RecordNameStrategy"), [true; 4]);
+        assert!(is_subject_of("a-value", "a", &BTreeMap::new()));
     }
 
     #[test]

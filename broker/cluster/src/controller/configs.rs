@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use thalweg_base::config::{
     DELETION_PROTECTION, Durability, ListEdit, REMOTE_STORAGE_ENABLE, TopicConfig,
-    TopicConfigError, TopicOverrides, TopicSources, VALIDATION_SETTINGS,
+    TopicConfigError, TopicOverrides, TopicSources, VALIDATION_SETTINGS, omitted_validation,
 };
 use thalweg_protocol::TopicName;
 
@@ -152,7 +152,11 @@ pub(super) fn altered(
     {
         values.insert(0, (DURABILITY, None));
     }
-    facts.change(settings, values, rules)
+    let mut configs = facts.change(settings, values, rules)?;
+    if asked.replaces_configs {
+        configs.extend(omitted_validation(&topic.configs, &configs));
+    }
+    Ok(configs)
 }
 
 /// Whether the request replaces all settings, and has no value for tiering. Tools repeat the

@@ -1,6 +1,7 @@
 //! Refuses the requests that would delete records of a protected topic.
 //!
 //! The state before a request counts, so no request both lifts the protection and deletes records.
+//! Only `deletion.protection=false` lifts the protection.
 //!
 //! Invariant: a protected topic loses records only by its former retention, or by a longer
 //! retention.
@@ -58,6 +59,10 @@ pub(super) fn check_change(
 ) -> Result<Configs, Refusal> {
     if asked.replaces_configs {
         keep_protection(topic, &mut altered);
+    } else if asks_for_protection(&topic.configs) && !altered.contains_key(DELETION_PROTECTION) {
+        // Strimzi's operator deletes each setting that its resource lacks, which is no decision.
+        let action = "resetting deletion.protection";
+        return Err(Refusal::Protected { name: topic.name.clone(), action });
     }
     let before = TopicConfig::resolve(&rules.topic_defaults, &topic.configs);
     let after = TopicConfig::resolve(&rules.topic_defaults, &altered);

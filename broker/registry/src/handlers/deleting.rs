@@ -1,6 +1,8 @@
 //! Decides deletions. A soft deletion hides a version, but keeps its schema for the records that
 //! carry its id. Only then can a permanent deletion remove it.
 
+use std::iter::once;
+
 use crate::call::Wanted;
 use crate::query::Visible;
 use crate::record::{Key, Record};
@@ -23,6 +25,9 @@ pub(crate) fn delete_subject(request: &Request<'_>) -> Result<Decision, Error> {
     let subject = &request.subject;
     let is_permanent = request.query.is_set("permanent");
     request.latest(Visible::All)?;
+    if is_permanent {
+        check_unprotected(request)?;
+    }
     let live: Vec<_> = request.versions(Visible::Live).collect();
     let versions = match (is_permanent, live.is_empty()) {
         (false, false) => live,
@@ -41,6 +46,9 @@ pub(crate) fn delete_version(request: &Request<'_>, wanted: Wanted) -> Result<De
     let visible =
         if wanted == Wanted::Latest && !is_permanent { Visible::Live } else { Visible::All };
     let version = request.version(wanted, visible)?;
+    if is_permanent {
+        check_unprotected(request)?;
+    }
     let Version { key, id, .. } = version;
     match (is_permanent, version.is_deleted) {
         (false, true) => Err(Code::VersionSoftDeleted.because(deleted_already(key))),
@@ -51,6 +59,16 @@ pub(crate) fn delete_version(request: &Request<'_>, wanted: Wanted) -> Result<De
             response: Response::json(&key.number),
         }),
     }
+}
+
+/// Refuses a permanent deletion if a protected topic uses the subject, or an alias of it. The
+/// topic's records could no longer be decoded.
+fn check_unprotected(request: &Request<'_>) -> Result<(), Error> {
+    let Request { registry, subject, caller, .. } = request;
+    let configured = registry.all_configs().map(|(scope, _)| scope);
+    let aliases = configured.filter(|scope| registry.aliased(scope).as_ref() == Some(subject));
+    let protection = once(subject).chain(aliases).find_map(|it| caller.protection_of(it.name()));
+    protection.map_or(Ok(()), |reason| Err(Code::NotPermitted.because(reason)))
 }
 
 /// The records that delete `versions`, which are ordered by their keys. Fails if another version

@@ -53,6 +53,7 @@ async fn protected_topic_answers_with_policy_violation() {
     for keeping_less in [
         (SET, "retention.ms", Some("1000")),
         (DELETE, "retention.ms", None),
+        (DELETE, "deletion.protection", None),
         (APPEND, "cleanup.policy", Some("compact")),
     ] {
         assert_eq!(change(&mut client, 1, &[keeping_less]).await, refused, "{keeping_less:?}");

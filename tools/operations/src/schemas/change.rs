@@ -20,6 +20,7 @@ pub(super) const GLOBAL: &str = ":.__GLOBAL:";
 const STRICT: &str = "STRICT";
 
 const INVALID_LEVEL: u32 = 42203;
+const NOT_PERMITTED: u32 = 42205;
 
 /// The versions with which a new version must be compatible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
@@ -306,13 +307,25 @@ pub fn delete<'a>(
     Box::pin(async move {
         let subject = real_name(registry, name).await?.subject;
         let versions = if permanent {
-            RegistryError::optional(delete_once(registry, name, false).await)?;
-            delete_once(registry, name, true).await?
+            delete_permanently(registry, name).await?
         } else {
             delete_once(registry, name, false).await?
         };
         Ok(Deleted { subject, versions, permanent })
     })
+}
+
+/// Tries the permanent deletion first, so that its refusal leaves no soft deletion behind.
+async fn delete_permanently(
+    registry: &Registry,
+    name: &VersionName,
+) -> Result<Vec<i32>, RegistryError> {
+    match delete_once(registry, name, true).await {
+        Err(RegistryError::Refused { code, .. }) if code != Some(NOT_PERMITTED) => {}
+        result => return result,
+    }
+    RegistryError::optional(delete_once(registry, name, false).await)?;
+    delete_once(registry, name, true).await
 }
 
 async fn delete_once(

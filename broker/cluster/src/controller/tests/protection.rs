@@ -67,13 +67,35 @@ fn protected_topic_stays_tiered() {
 
 #[test]
 fn topic_is_deleted_only_after_its_protection_is_lifted() {
-    for lifting in ["deletion.protection=false", "deletion.protection"] {
-        let mut cluster = Cluster::with_partition(&PROTECTED);
-        let refusal = delete(&mut cluster, "t").remove(0).unwrap_err().to_string();
+    let mut cluster = Cluster::with_partition(&PROTECTED);
+    let reset = alter(&mut cluster, edit(DELETION_PROTECTION)).unwrap_err();
+    for refusal in [reset, delete(&mut cluster, "t").remove(0).unwrap_err()] {
+        let refusal = refusal.to_string();
         assert!(refusal.contains("topic alter t --config deletion.protection=false"), "{refusal}");
-        alter(&mut cluster, edit(lifting)).unwrap();
-        assert_eq!(code_of_deletion(&mut cluster), None);
     }
+    alter(&mut cluster, edit("deletion.protection=false")).unwrap();
+    alter(&mut cluster, edit(DELETION_PROTECTION)).unwrap();
+    assert_eq!(code_of_deletion(&mut cluster), None);
+}
+
+#[test]
+fn replacement_of_all_settings_keeps_the_validation() {
+    let validated = [
+        ("redpanda.value.schema.id.validation", "true"),
+        ("redpanda.value.subject.name.strategy", "RecordNameStrategy"),
+        ("schema.validation.action", "count"),
+    ];
+    let mut cluster = Cluster::with_partition(&validated);
+    let before = in_force(&cluster).unwrap().validation;
+    let mut replace = |text| {
+        alter(&mut cluster, TopicChange { replaces_configs: true, ..edit(text) }).unwrap();
+        in_force(&cluster).unwrap().validation
+    };
+    assert!(before.is_some());
+    assert_eq!(replace("retention.ms=5000"), before);
+    assert_eq!(replace("confluent.value.schema.validation=true"), before);
+    assert_eq!(replace("redpanda.value.schema.id.validation=false"), None);
+    assert_ne!(replace("confluent.value.schema.validation=true"), before, "nothing else is left");
 }
 
 #[test]
@@ -159,6 +181,9 @@ fn random_change(rng: &mut Rng) -> (TopicChange, Option<bool>) {
     let protection = (rng.u8(..3) == 0).then(|| rng.u8(..4) > 0);
     let text = |is_on: bool| if is_on { "true" } else { "false" };
     configs.extend(protection.map(|is_on| (DELETION_PROTECTION, Some(text(is_on)))));
+    if protection.is_none() && rng.u8(..5) == 0 {
+        configs.push((DELETION_PROTECTION, None));
+    }
     let replaces_configs = is_broad && rng.bool();
     (TopicChange { replaces_configs, ..change(None, &configs) }, protection)
 }

@@ -23,7 +23,8 @@ use crate::api::{
     Call, Checked, Context, Failure, Guard, Hint, Permit, Resource, Services, Started, Verdict,
     View, Wait, native_fields,
 };
-use crate::cluster::{Image, REGISTRY_SINCE};
+use crate::cluster::{Image, REGISTRY_SINCE, check_unprotected};
+use crate::config::{is_protected, is_subject_of};
 use crate::coordinator::{Handled, Leadership, RegistryCall, RegistryError, SchemaRegistry};
 
 /// The memory of the registry, and the share of a memory limit that it may take instead.
@@ -77,9 +78,9 @@ impl Call for CallRegistry {
             Ok(call) => call,
             Err(refusal) => return Started::Ready(Ok(*refusal)),
         };
-        let view =
-            View::new(services.metadata.image(), Arc::clone(&context.rights), context.request);
-        let caller = Box::new(Sender { view, registry: Arc::clone(&services.registry) });
+        let image = services.metadata.image();
+        let view = View::new(Arc::clone(&image), Arc::clone(&context.rights), context.request);
+        let caller = Box::new(Sender { view, image, registry: Arc::clone(&services.registry) });
         let call = Arc::new(RegistryCall { call, body: self.body, caller });
         Started::pending(async move {
             // Give up a little before the connection's timeout, whose error would say less.
@@ -277,6 +278,8 @@ fn deciding_topic<'a>(view: &View, need: Need<'a>) -> &'a str {
 
 struct Sender {
     view: View,
+    /// Also has the topics that the view hides, whose protection counts all the same.
+    image: Arc<Image>,
     registry: Arc<SchemaRegistry>,
 }
 
@@ -292,6 +295,16 @@ impl Caller for Sender {
     fn require(&self, need: Need<'_>, description: &str) -> Result<(), String> {
         let topic = deciding_topic(&self.view, need);
         self.view.require_concealed(need.operation, topic, description).map_err(|it| it.message)
+    }
+
+    fn protection_of(&self, subject: &str) -> Option<String> {
+        let mut protected = self.image.live_topics().filter(|topic| is_protected(&topic.configs));
+        let topic = protected.find(|it| is_subject_of(subject, it.name.as_str(), &it.configs))?;
+        if !self.view.shows(topic.name.as_str()) {
+            return Some("a protected topic forbids the permanent deletion of its schemas".into());
+        }
+        let action = "deleting its schemas permanently";
+        check_unprotected(topic, action).err().map(|refusal| refusal.to_string())
     }
 
     fn warn(&self, warning: &str) {
