@@ -8,7 +8,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use thalweg_base::config::{Defaults, TopicConfig, TopicOverrides};
+use thalweg_base::config::{
+    DELETION_PROTECTION, Defaults, TopicConfig, TopicOverrides, asks_for_protection,
+    missing_for_protection,
+};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{BrokerId, LeaderEpoch, TopicPartition};
 use thalweg_storage::Head;
@@ -122,8 +125,8 @@ impl Catalog {
     }
 
     /// The settings in `image` that protect records better than those of the catalog's topic
-    /// `stored`: higher limits of retention, and the lack of a consent to delete. An attachment
-    /// keeps them, because an operator may have chosen them since.
+    /// `stored`: higher limits of retention, the protection, and the lack of a consent to delete.
+    /// An attachment keeps them, because an operator may have chosen them since.
     pub fn safer_settings(&self, stored: &Topic, image: &Image) -> Configs {
         let Some(topic) = image.topic(stored.id) else { return Configs::new() };
         let defaults = topic_defaults(image);
@@ -146,6 +149,13 @@ impl Catalog {
             TopicConfig::resolve(&defaults, &stored.configs).remote_log_delete_on_disable;
         if consents && !own.remote_log_delete_on_disable {
             safer.insert("remote.log.delete.on.disable".to_owned(), "false".to_owned());
+        }
+        if asks_for_protection(&topic.configs) && !stored.configs.contains_key(DELETION_PROTECTION)
+        {
+            safer.insert(DELETION_PROTECTION.to_owned(), "true".to_owned());
+            let mut adopted = Configs::clone(&stored.configs);
+            adopted.extend(safer.clone());
+            safer.extend(missing_for_protection(&self.defaults_in_force(), &adopted));
         }
         safer
     }

@@ -251,6 +251,21 @@ fn attach_keeps_the_longer_retention() {
 }
 
 #[test]
+fn attach_keeps_the_protection() {
+    let mut cluster = tiered();
+    let (catalog, _) = tiered().take_catalog(1);
+    let topic = cluster.image.topic_named("t").unwrap();
+    let mut configs = topic.configs.as_ref().clone();
+    configs.insert("deletion.protection".to_owned(), "true".to_owned());
+    let records = replicas::reconfigure(topic, configs, &cluster.rules);
+    cluster.apply_records(&records);
+    take_over(&mut cluster, Some(&catalog));
+    let configs = &cluster.image.topic_named("t").unwrap().configs;
+    assert_eq!(configs.get("deletion.protection").unwrap(), "true");
+    assert!(configs.contains_key("retention.ms"), "{configs:?}");
+}
+
+#[test]
 fn attach_keeps_a_derived_minimum_of_replicas() {
     let automatic = |brokers| {
         let mut cluster = Cluster::of(brokers);
