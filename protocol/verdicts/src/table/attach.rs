@@ -210,7 +210,8 @@ codes! {
     CHANGED_SETTING = "changed-setting", Proven, Warn,
         "the catalog changes {setting}: {subjects}", "";
 
-    /// A topic keeps a longer retention and its protection, and gains no consent to delete its objects.
+    /// A topic keeps a longer retention and its protection, and gains no consent to delete its
+    /// objects.
     SAFER_SETTING = "safer-setting", Proven, Warn,
         "this cluster keeps settings that protect records better than the catalog's: {subjects}",
         "; `thalweg topic alter` changes them";

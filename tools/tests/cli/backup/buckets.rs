@@ -114,7 +114,8 @@ fn deletion_during_a_run_stops_no_other_topic() {
     site.produce("events", "two\n");
     // The run has listed the topics when it claims the backup.
     let held = Held::start(&site, "create", Gate::start(&bucket, PUT_MANIFEST, 0));
-    site.run("topic delete events scratch --yes").good();
+    site.run("topic delete events --yes").good();
+    site.run("topic delete scratch --yes").good();
     held.finish().failed(1, &["keeps 1 topic that the cluster has deleted: events"]);
     let copy = restored(&site, &at, "copy");
     assert_eq!([values(&copy, "orders"), values(&copy, "events")], ["tea\n", "one\n"]);

@@ -68,7 +68,7 @@ fn no_command_or_route_empties_a_protected_topic() {
     }
     let http = Http::of(&broker);
     let compact = json!({ "configs": { "cleanup.policy": "compact" } });
-    let reset = json!({ "configs": { "deletion.protection": null } });
+    let reset = json!({ "resets": ["deletion.protection"] });
     for response in [
         http.json("PATCH", "/v1/topics/shop.orders", &reset),
         http.delete("/v1/topics/shop.orders"),

@@ -4,7 +4,7 @@ use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_caught;
 use thalweg_protocol::{ErrorCode, Offset};
 use thalweg_storage::fs::FileSystem;
-use thalweg_storage::{JournalLimits, LastStop};
+use thalweg_storage::{JournalLimits, LastStop, LogOptions};
 
 use super::bench::{BLOCK_BYTES, Bench, partition, path};
 
@@ -143,9 +143,11 @@ fn half_prepared_file_is_no_damage() {
 #[test]
 fn files_of_another_size_setting_are_no_damage() {
     for file_bytes in [8 << 10, 64 << 10] {
-        let mut bench = Bench::new(1).cut_power();
+        let mut bench = Bench::new(0).cut_power();
         let limits = JournalLimits { file_bytes, files_max: 2, tail_bytes_max: 2_048, logs_max: 9 };
         bench.dir.allow_journal(limits);
+        let log = bench.machine.create_log(&bench.dir, partition(0), &LogOptions::default());
+        bench.logs.push(log.unwrap());
         (0..3).for_each(|_| bench.commit(0));
         assert_eq!(bench.content("journal/001.journal").len(), file_bytes);
         let bench = bench.cut_power();
