@@ -1,7 +1,7 @@
 //! The examples of all commands, which are the lines of `examples.txt`.
 //!
-//! A line belongs to the command after its last `thalweg`. A command with subcommands shows the
-//! first example of its first subcommands.
+//! A pipeline belongs to its last command. A command with subcommands shows the first example of
+//! each of its first subcommands.
 
 use clap::Command;
 
@@ -21,9 +21,10 @@ pub(super) fn all() -> impl Iterator<Item = &'static str> {
     EXAMPLES.lines().filter(|line| !line.is_empty())
 }
 
-/// The arguments of the last `thalweg` in the line.
+/// The arguments of the last command in the line.
 pub(super) fn arguments(example: &str) -> &str {
-    example.rsplit_once("thalweg ").map_or("", |(_, arguments)| arguments)
+    let last_command = example.rsplit(" | ").next().unwrap_or(example);
+    last_command.strip_prefix("thalweg ").unwrap_or_default()
 }
 
 /// The examples of the command with this path, such as `topic create`.

@@ -87,7 +87,9 @@ fn first_clause(help: &str) -> &str {
     let ends = help.match_indices([';', '.']).filter_map(|(end, _)| help.split_at_checked(end));
     let mut clauses = ends.filter(|(_, rest)| rest.starts_with("; ") || rest.starts_with(". "));
     let is_balanced = |clause: &str| clause.matches('(').count() == clause.matches(')').count();
-    clauses.find(|(clause, _)| is_balanced(clause)).map_or(help, |(clause, _)| clause)
+    // A sign after a space is a value, as in `such as ;`.
+    let is_whole = |clause: &str| is_balanced(clause) && !clause.ends_with(' ');
+    clauses.find(|(clause, _)| is_whole(clause)).map_or(help, |(clause, _)| clause)
 }
 
 #[derive(Clone)]

@@ -1,8 +1,8 @@
 //! Replaces clap's suggestions for an unknown command or option.
 //!
 //! Clap suggests whatever has similar letters, such as `trash` for `status`. Here a word is first
-//! looked up by its meaning, and then among the other commands. A similar name is suggested only
-//! for a likely typing mistake.
+//! looked up by its meaning. A similar name is suggested only for a likely typing mistake. The last
+//! resort is another command that has this name or this option.
 
 use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
@@ -72,16 +72,15 @@ fn correct_command(error: &mut Error, top: &Command, path: &[String]) -> Option<
     if let Some((_, command)) = meaning {
         return Some(format!("did you mean {}?", listed(&[(*command).to_owned()])?));
     }
+    if let Some(ContextValue::Strings(mut names)) = similar {
+        names.retain(|name| is_mistyped(&typed, name));
+        if !names.is_empty() {
+            error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(names));
+            return None;
+        }
+    }
     let namesakes = paths_where(top, &|command| command.get_name() == typed);
-    if !namesakes.is_empty() {
-        return Some(format!("did you mean {}?", listed(&namesakes)?));
-    }
-    let ContextValue::Strings(mut names) = similar? else { return None };
-    names.retain(|name| is_mistyped(&typed, name));
-    if !names.is_empty() {
-        error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(names));
-    }
-    None
+    Some(format!("did you mean {}?", listed(&namesakes)?))
 }
 
 fn correct_option(error: &mut Error, top: &Command, path: &[String]) -> Option<String> {

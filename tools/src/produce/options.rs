@@ -49,23 +49,6 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_enum, default_value = "value")]
     format: Format,
 
-    /// The separator of the cells of CSV, such as ; or \t (default: the first row shows it)
-    #[arg(long, value_name = "SIGN", value_parser = text::cell_separator)]
-    csv_separator: Option<u8>,
-
-    /// The names of the columns of CSV without a heading
-    #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
-    csv_columns: Vec<String>,
-
-    /// The number of lines above the table of CSV, such as a title
-    #[arg(long, value_name = "NUMBER")]
-    csv_skip_lines: Option<u32>,
-
-    /// The decimal mark of the cells that a schema takes as numbers: point or comma (default: each
-    /// number must show it)
-    #[arg(long, value_name = "MARK")]
-    csv_decimal_mark: Option<DecimalMark>,
-
     /// The key of every record
     #[arg(long, value_name = "TEXT", group = "key_source")]
     key: Option<String>,
@@ -123,6 +106,23 @@ pub(crate) struct ProduceArgs {
     /// The codec of the batches
     #[arg(short, long, value_enum, default_value = "none")]
     compression: CompressionName,
+
+    /// The separator of the cells of CSV, such as ; or \t (default: the first row shows it)
+    #[arg(long, value_name = "SIGN", value_parser = text::cell_separator)]
+    csv_separator: Option<u8>,
+
+    /// The names of the columns of CSV without a heading
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
+    csv_columns: Vec<String>,
+
+    /// The number of lines above the table of CSV, such as a title
+    #[arg(long, value_name = "NUMBER")]
+    csv_skip_lines: Option<u32>,
+
+    /// The decimal mark of the cells that a schema takes as numbers: point or comma (default: each
+    /// number must show it)
+    #[arg(long, value_name = "MARK")]
+    csv_decimal_mark: Option<DecimalMark>,
 
     /// How long an incomplete batch waits for more records (default: while other batches are in
     /// flight)

@@ -30,7 +30,7 @@ const WHOLE_WIDTH_MAX: u16 = 24;
 const PROBLEMS_MAX: usize = 4;
 
 const HELP: &str =
-    "q quit  1-5 page  ↑↓ Enter open  Esc back  s sort  r turn  / filter  i internal";
+    "q quit  1-5 page  ↑↓ Enter open  Esc back  s sort  r flip  / filter  i internal";
 
 pub(super) fn draw(model: &Model, now: Duration, frame: &mut Frame<'_>) {
     let members = model.members();

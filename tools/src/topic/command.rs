@@ -33,7 +33,7 @@ pub(crate) enum TopicCommand {
     /// The command says until when `thalweg trash restore` can undo the deletion, or that it is
     /// final.
     Delete(DeleteArgs),
-    /// Delete the records below an offset
+    /// Delete the records before an offset or a time
     DeleteRecords(DeleteRecordsArgs),
 }
 
