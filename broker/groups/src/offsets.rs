@@ -209,8 +209,8 @@ impl Commits<'_> {
         Ok(all.iter().filter_map(|at| Some((at, committed(at)?))).collect())
     }
 
-    /// Whether a merge holds the topic. Its name may also have passed on since the request looked it
-    /// up, and a consumer without an offset would begin at the end.
+    /// Whether a merge holds the topic. Its name may also have passed on since the request looked
+    /// it up, and a consumer without an offset would begin at the end.
     fn is_being_replaced(&self, topic: TopicId, fetch: &FetchOffsets) -> bool {
         let topics = self.context.topics;
         let is_gone = || topics.was_deleted(topic) && !topics.is_trashed(topic);

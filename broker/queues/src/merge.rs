@@ -70,7 +70,7 @@ impl MergedQueue {
         })
     }
 
-    /// The number of offsets from `log_start` on that the queue has finished in the newer partition.
+    /// The number of finished offsets from `log_start` on in the newer partition.
     pub fn newer_finished(&self, log_start: Offset) -> u64 {
         let scanned = self.newer_end.since(log_start).max(0).unsigned_abs();
         scanned.saturating_sub(self.newer_unfinished)

@@ -13,7 +13,7 @@ use crate::connect::Connect;
 use crate::console::Console;
 use crate::signals::EndSignals;
 
-/// The number of topics in a row for which the cluster may be unavailable. Each waits for a timeout.
+/// The number of topics in a row for which the cluster may be unavailable. Each costs a timeout.
 const UNAVAILABLE_MAX: usize = 3;
 
 /// Options of `thalweg trash restore`.

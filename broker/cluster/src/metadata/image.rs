@@ -717,7 +717,8 @@ impl Image {
         Some((deleted.id, deleted.merge()?.hold?))
     }
 
-    /// Who may write to the topic. A deleted topic accepts the copies of its merge as a mirror does.
+    /// The state that decides who may write to the topic. A deleted topic accepts the copies of its
+    /// merge as a mirror does.
     pub fn writers_of(&self, topic: &Topic) -> MirrorState {
         match self.hold_of(topic.id) {
             _ if topic.merge().is_some() => MirrorState::Mirror,

@@ -24,7 +24,7 @@ fields! {
         pub merge: Option<TopicMerge> = since 8 else None,
     }
 
-    /// The state of a *merge*, which appends the records of a newer topic of the same name to a
+    /// The state of a merge, which appends the records of a newer topic of the same name to a
     /// topic in the trash, and then restores that topic.
     #[derive(Copy)]
     pub struct TopicMerge {

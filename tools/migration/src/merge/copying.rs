@@ -55,8 +55,8 @@ impl<'a> PartitionCopy<'a> {
         Ok(())
     }
 
-    /// Copies the stable records that are still missing, and verifies the copy from the newer offset
-    /// `verified_end` on. Returns the newer offset up to which the copy is verified now.
+    /// Copies the stable records that are still missing, and verifies the copy from the newer
+    /// offset `verified_end` on. Returns the newer offset up to which the copy is verified now.
     pub(super) async fn catch_up(&self, verified_end: Offset) -> Result<Offset, Failure> {
         let log = self.newer.describe().await?;
         let own_end = self.copy(log.log_start, log.last_stable).await?;

@@ -518,7 +518,12 @@ fn merge_finishes_only_in_its_last_hold() {
 
 #[test]
 fn merge_refuses_older_protected_and_mirrored_namesakes() {
-    let protected = [("deletion.protection", "true"), ("retention.ms", "-1")];
+    let protected = [
+        ("deletion.protection", "true"),
+        ("cleanup.policy", "delete"),
+        ("retention.bytes", "-1"),
+        ("retention.ms", "-1"),
+    ];
     let mirror = [(MIRROR_SOURCE, "kafka"), (MIRROR_FIRST_EPOCH, "9")];
     for (age_ms, configs, reason) in
         [(2 * DAY, &[][..], "is older"), (0, &protected, "protect"), (0, &mirror, "is a mirror")]

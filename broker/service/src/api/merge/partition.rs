@@ -183,7 +183,8 @@ fn without_aborted_records(mut fetched: Fetched, name: String) -> Result<Bytes, 
     Ok(batches.freeze())
 }
 
-/// Applies the topic's rules for keys and schemas. Its limits for times and sizes are for producers.
+/// Applies the topic's rules for keys and schemas. Its limits for times and sizes bind only
+/// producers.
 async fn check(
     services: &Services,
     context: &Context,

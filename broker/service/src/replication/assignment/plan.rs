@@ -36,7 +36,7 @@ pub(super) struct Wanted {
     /// leader epoch.
     pub(super) head: Option<Head>,
     pub(super) pending_markers: Vec<PendingMarker>,
-    /// Who may write to the topic.
+    /// Decides who may write to the topic.
     pub(super) writers: MirrorState,
 }
 

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use thalweg_client::{
     ConsumedRecord, ErrorCode, Isolation, NewTopic, Record, StartAt, TimestampMs,
 };
@@ -128,7 +128,8 @@ async fn record_with_an_unknown_schema_is_refused() {
 
     let body = json!({ "schema": "\"string\"" }).to_string();
     let registered = accident.admin.call_registry("POST", "/subjects/orders-value/versions", body);
-    assert!(registered.await.unwrap().body.starts_with(b"{\"id\":1"));
+    let response: Value = serde_json::from_slice(&registered.await.unwrap().body).unwrap();
+    assert_eq!(response["id"], 1, "{response}");
     accident.merge().await;
     assert_eq!(values(&read(&accident.client, TOPIC, 1).await), [value]);
 }
