@@ -1,13 +1,13 @@
 //! Notices when the members of a group change, and when they keep restarting.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
 use thalweg_protocol::GroupEpoch;
 
 use super::observation::GroupReaders;
-use crate::record::Name;
 
 /// A deployment is one restart, and its rollback is another.
 const RESTARTS_MIN: u32 = 3;
@@ -25,10 +25,10 @@ pub(super) struct MemberRestarts {
 
 #[derive(Debug, Default)]
 pub(super) struct MemberWatch {
-    members: BTreeSet<Name>,
+    members: BTreeSet<Arc<str>>,
     /// Those members of the last restart that are still there. A rolling deployment replaces them
     /// one by one, and so counts once.
-    survivors: BTreeSet<Name>,
+    survivors: BTreeSet<Arc<str>>,
     epoch: Option<GroupEpoch>,
     has_started: bool,
     /// The last observation that showed a change.
@@ -39,7 +39,7 @@ pub(super) struct MemberWatch {
 impl MemberWatch {
     /// Returns whether the group has had a member since the last observation.
     pub(super) fn observe(&mut self, readers: &GroupReaders, now: Monotonic) -> bool {
-        let members: BTreeSet<Name> = readers.members.iter().cloned().collect();
+        let members: BTreeSet<Arc<str>> = readers.members.iter().cloned().collect();
         let has_new_epoch = self.epoch.is_some_and(|epoch| readers.epoch > epoch);
         if has_new_epoch || members != self.members {
             self.changed = Some(now);

@@ -1,16 +1,15 @@
 //! The state of a group and of its logs at one moment.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_base::{GroupPosition, Monotonic};
 use thalweg_protocol::{GroupEpoch, Offset, TimestampMs, TopicPartition};
 
-use crate::record::Name;
-
 /// The signs of a group's readers that its shard has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupReaders {
-    pub members: Vec<Name>,
+    pub members: Vec<Arc<str>>,
     /// Also shows a member that has come and gone between two observations.
     pub epoch: GroupEpoch,
     /// The last commit, delivery or acknowledgement of a direct reader, if no member has been there

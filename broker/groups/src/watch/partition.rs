@@ -66,8 +66,8 @@ impl PartitionWatch {
         }
     }
 
-    /// Whether a commit has just left records behind that are not from the last moments, so that the
-    /// reader works on a backlog. Records count once they are between one and two `steps` old.
+    /// Whether a commit has just left records behind that are not from the last moments, so that
+    /// the reader works on a backlog. Records count once they are between one and two `steps` old.
     pub(super) fn works_on_backlog(
         &mut self,
         seen: &ObservedPartition,

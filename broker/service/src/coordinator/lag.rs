@@ -134,7 +134,8 @@ impl Lag {
                     queue.map(|(queue, settings)| count_queue(position, queue, settings, wall));
                 next_time = self.next_time(at, position);
                 offset.lag_ms = next_time.map_or(-1, |time| wall.since(time).max(0));
-                // For other partitions, the client asks their leaders, which may have newer records.
+                // For other partitions, the client asks their leaders, which may have newer
+                // records.
                 if is_led || is_queue {
                     offset.log_start = position.log_start;
                     offset.high_watermark = position.high_watermark;

@@ -1,7 +1,8 @@
 //! The figures of one consumer group or queue: its members, and its position in each partition.
 //!
-//! Combines the coordinator's description with the group's progress and the states of a queue's jobs
-//! (`Queues`), the open transactions (`Holds`), and the rates from earlier samples (`History`).
+//! Combines the coordinator's description with the group's progress and the states of a queue's
+//! jobs (`Queues`), the open transactions (`Holds`), and the rates from earlier samples
+//! (`History`).
 
 use std::collections::HashMap;
 use std::time::Duration;

@@ -93,8 +93,9 @@ impl Timeline {
         self.push(now_ms, current, is_unknown, bytes_max);
     }
 
-    /// Appends one sample. A metric that `current` lacks gets a gap. Unless it only `is_unknown` for
-    /// the moment, it is dropped after a while, because its topic or group is deleted or forbidden.
+    /// Appends one sample. A metric that `current` lacks gets a gap. Unless it only `is_unknown`
+    /// for the moment, it is dropped after a while, because its topic or group is deleted or
+    /// forbidden.
     fn push(
         &mut self,
         now_ms: i64,

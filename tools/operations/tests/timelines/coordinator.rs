@@ -1,5 +1,5 @@
-//! Stands in for a shard and its logs: keeps the state that the events lead to, and passes it to the
-//! real watch, metrics and diagnosis.
+//! Stands in for a shard and its logs: keeps the state that the events lead to, and passes it to
+//! the real watch, metrics and diagnosis.
 
 use std::collections::VecDeque;
 use std::time::Duration;

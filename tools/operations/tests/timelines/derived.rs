@@ -80,7 +80,7 @@ fn writes(traffic: &str, second: i64, partition: i64) -> i64 {
     }
 }
 
-/// What a program does in one second.
+/// The state of a program in one second.
 #[derive(Clone, Copy, Debug)]
 struct Conduct {
     /// The number of its process; `None` while none runs.

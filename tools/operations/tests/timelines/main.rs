@@ -1,8 +1,9 @@
 //! Diagnoses and alerts are true for the timelines in `table.txt`.
 //!
 //! A timeline is a recording of a real program, or is derived from the habits that the recording
-//! shows. It passes through the coordinator's `GroupWatch`. The reports of that watch then go to the
-//! diagnosis of the tools, and through the broker's metrics to `promtool` with the shipped alerts.
+//! shows. It passes through the coordinator's `GroupWatch`. The reports of that watch then go to
+//! the diagnosis of the tools, and through the broker's metrics to `promtool` with the shipped
+//! alerts.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,

@@ -1,5 +1,5 @@
-//! All tools tell the readers of a group from the facts that a real coordinator has: members without
-//! commits, commits without members, and members that are gone.
+//! All tools tell the readers of a group from the facts that a real coordinator has: members
+//! without commits, commits without members, and members that are gone.
 //!
 //! `tools/operations/tests/timelines/` covers the diagnoses that take minutes.
 
