@@ -104,7 +104,9 @@ fn print(inspected: &Inspected, console: &mut Console) -> Result<(), Failure> {
         console.table(&members(group, &names))?;
         console.line("")?;
     }
-    console.table(&partitions(inspected, &names))?;
+    if inspected.diagnosed.status != Status::Coordinating {
+        console.table(&partitions(inspected, &names))?;
+    }
     Ok(())
 }
 
@@ -112,10 +114,10 @@ fn print_verdict(
     Inspected { lag, diagnosed, .. }: &Inspected,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    if diagnosed.status == Status::HiddenTopics {
-        console.line("\nlag not known")?;
-    } else {
-        console.line(&format!("\n{lag}"))?;
+    match diagnosed.status {
+        Status::HiddenTopics => console.line("\nlag not known")?,
+        Status::Coordinating => {}
+        _ => console.line(&format!("\n{lag}"))?,
     }
     console.heading(&format!("{}.", diagnosed.diagnosis))?;
     if let Some(advice) = diagnosed.advice() {

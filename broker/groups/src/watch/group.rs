@@ -147,7 +147,9 @@ impl GroupWatch {
         let all = || self.partitions.values().map(|watch| watch.intervals);
         let established = all().filter(UsualLength::is_established);
         let first = all().filter(|it| it.count() > 0).map(|it| it.get());
-        let first = first.max().map(|first| first.clamp(ASSUMED_INTERVAL, FIRST_INTERVAL_MAX));
+        let first = first.map(|first| first.min(FIRST_INTERVAL_MAX)).max();
+        // One or two short gaps may be chance.
+        let first = first.filter(|first| *first > ASSUMED_INTERVAL);
         let interval = established.map(|it| it.get()).max().or(first);
         let delay = interval.unwrap_or(ASSUMED_INTERVAL) * 2 + SLACK;
         let stall = delay.max(if seen.is_queue() { QUEUE_STALL_MIN } else { STALL_MIN });

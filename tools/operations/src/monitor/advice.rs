@@ -213,7 +213,7 @@ fn without_commits(arrived: u64) -> String {
     if arrived == 0 {
         format!(
             "{start} They commit only after a record, and the coordinator has seen none arrive since they joined. If they \
-             do get records, their commits are missing: {missing}"
+             do get records, the first commit can take a minute. If the commits stay missing, {missing}"
         )
     } else {
         format!(

@@ -39,6 +39,11 @@ struct LogCounters {
 struct Position {
     high_watermark: i64,
     lag_records: i64,
+    committed: i64,
+    commit_time_ms: i64,
+    /// The rate between the last two commits, if the window is too short to contain both, and the
+    /// time until which it holds.
+    pace: Option<(Rate, Duration)>,
 }
 
 /// The samples within the window, oldest first.
@@ -65,7 +70,7 @@ impl History {
             }
         }
         for group in sample.groups.iter().flatten() {
-            snapshot.positions.insert(group.group.clone(), positions(group));
+            snapshot.positions.insert(group.group.clone(), self.positions(group, sample));
         }
         self.snapshots.push_back(snapshot);
         // Keep the oldest sample until the next one is old enough to cover the window.
@@ -73,6 +78,43 @@ impl History {
         while self.snapshots.len() > SNAPSHOTS_MAX || self.snapshots.get(1).is_some_and(is_old) {
             self.snapshots.pop_front();
         }
+    }
+
+    fn positions(
+        &self,
+        group: &DescribedGroup,
+        sample: &Sample,
+    ) -> BTreeMap<PartitionKey, Position> {
+        // The lag of a queue falls with each job, so it needs no commits.
+        let is_queue = sample.queues.get(&group.group).is_some();
+        let progress = sample.queues.progress(&group.group).filter(|_| !is_queue);
+        let slow_gaps = self.window..progress.map_or(Duration::ZERO, |it| it.delay_limit);
+        let mut positions = BTreeMap::new();
+        for topic in &group.offsets {
+            for offset in topic.partitions.iter().filter(|it| it.lag_records >= 0) {
+                let key = (topic.topic, offset.partition);
+                let mut position = Position {
+                    high_watermark: offset.high_watermark.get(),
+                    lag_records: offset.lag_records,
+                    committed: offset.committed.get(),
+                    commit_time_ms: offset.commit_time.get(),
+                    pace: None,
+                };
+                if let Some(before) = self.snapshots.back().and_then(|it| it.position(group, key)) {
+                    let gap = Duration::from_millis(
+                        position.commit_time_ms.abs_diff(before.commit_time_ms),
+                    );
+                    let rate = Rate::of((position.committed - before.committed).max(0), gap);
+                    position.pace = if gap.is_zero() {
+                        before.pace.filter(|(_, until)| sample.at <= *until)
+                    } else {
+                        slow_gaps.contains(&gap).then_some((rate, sample.at + gap + self.window))
+                    };
+                }
+                positions.insert(key, position);
+            }
+        }
+        positions
     }
 
     /// Drops the recent samples after an outage: a rate across it would not describe the present.
@@ -106,7 +148,7 @@ impl History {
         Some(Progress {
             written: Rate::of(written.max(0), time),
             // A reset to earlier offsets is no reading.
-            read: Rate::of((written - growth).max(0), time),
+            read: now.pace.map_or(Rate::of((written - growth).max(0), time), |(rate, _)| rate),
             lag: Rate::of(growth, time),
         })
     }
@@ -119,18 +161,6 @@ impl History {
             self.snapshots.iter().find_map(|snapshot| Some((snapshot.at, value(snapshot)?)))?;
         (at < newest.at).then(|| Ends { before, now, time: newest.at.saturating_sub(at) })
     }
-}
-
-fn positions(group: &DescribedGroup) -> BTreeMap<PartitionKey, Position> {
-    let mut positions = BTreeMap::new();
-    for topic in &group.offsets {
-        for offset in topic.partitions.iter().filter(|it| it.lag_records >= 0) {
-            let high_watermark = offset.high_watermark.get();
-            let position = Position { high_watermark, lag_records: offset.lag_records };
-            positions.insert((topic.topic, offset.partition), position);
-        }
-    }
-    positions
 }
 
 /// The first and the newest value of a counter within the window, and the time between them.

@@ -2,6 +2,7 @@
 
 use axum::response::Response;
 use maud::{Markup, html};
+use thalweg_operations::monitor::Status;
 
 use crate::pages::ui::{self, Icon, Page, Section, Tone, links};
 use crate::pages::viewer::Viewer;
@@ -36,6 +37,8 @@ pub(super) fn frame(viewer: &Viewer, name: &str, current: Tab, body: &Markup) ->
             @if findings.is_some() {
                 (ui::badge(Tone::Plain, "queue"))
                 @if !group.note().is_empty() { (ui::badge(Tone::Warn, &group.note())) }
+            } @else if group.members.is_empty() && group.progress.absent_for.is_none() {
+                (ui::badge(Tone::Plain, "read without membership"))
             } @else {
                 (ui::group_state(group.state))
             }
@@ -47,8 +50,10 @@ pub(super) fn frame(viewer: &Viewer, name: &str, current: Tab, body: &Markup) ->
                 @if findings.is_paused() { (ui::icon(Icon::Play)) "Resume" } @else { (ui::icon(Icon::Pause)) "Pause" }
             }
         }
-        a #reset .button href={ (href) "/reset" } data-key="r" data-key-help="Reset offsets" {
-            (ui::icon(Icon::Undo)) "Reset offsets"
+        @if group.is_none_or(|it| it.status != Status::Coordinating) {
+            a #reset .button href={ (href) "/reset" } data-key="r" data-key-help="Reset offsets" {
+                (ui::icon(Icon::Undo)) "Reset offsets"
+            }
         }
     };
     let page = below_list(viewer, name, name);

@@ -8,7 +8,7 @@ use axum::response::{Redirect, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_operations::groups::{self, QueueSettings};
-use thalweg_operations::monitor::{Diagnosed, Followed, Group, Metric};
+use thalweg_operations::monitor::{Diagnosed, Followed, Group, Metric, Status};
 
 use super::diagnosis::{diagnosis, note};
 use super::frame::{Tab, frame};
@@ -67,8 +67,12 @@ async fn page(
     let body = html! {
         div #group data-live {
             @if let Some(group) = group {
-                (overview(&viewer, group))
-                (ui::section("Partitions", &html! {}, &partitions(group, query.page)))
+                @if group.status == Status::Coordinating && viewer.snapshot.silence.is_none() {
+                    (diagnosis(group))
+                } @else {
+                    (overview(&viewer, group))
+                    (ui::section("Partitions", &html! {}, &partitions(group, query.page)))
+                }
                 @if !group.members.is_empty() {
                     (ui::section("Members", &html! {}, &members(group, query.member_page)))
                 }

@@ -20,7 +20,8 @@ impl Figure {
     }
 
     pub(crate) fn records(count: Option<i64>) -> Self {
-        Self { unit: "records".to_owned(), ..count.map_or_else(Self::unknown, Self::count) }
+        let unit = if count == Some(1) { "record" } else { "records" };
+        Self { unit: unit.to_owned(), ..count.map_or_else(Self::unknown, Self::count) }
     }
 
     pub(crate) fn size(bytes: Option<u64>) -> Self {
