@@ -29,7 +29,7 @@ pub(crate) const NAME_TAKEN: &str = "join both topics with --merge, or give the 
 const HTTP_FORMS: &[(&str, &str)] = &[
     (
         NAME_TAKEN,
-        "join both topics with `thalweg trash restore --merge`, or give the restored topic another name with `as`, or the newer one with `displace`",
+        "give the restored topic another name with `as`, or the newer one with `displace`; the command line can also merge both topics",
     ),
     (SKIP_LOCKED, "take the job from it with force"),
     (SKIP_WITHOUT_LETTER, "if that is meant, skip with no_dead_letter"),
