@@ -1,8 +1,8 @@
 //! Finds the share consumers that have too little work at this leader, so that the group's shard
 //! can lend them to a leader whose jobs wait.
 //!
-//! A member is *free* from a fetch without locks until its next job. It is *idle* if it was free for
-//! at least half of the time since the last report.
+//! A member is *free* from a fetch without locks until its next job. It is *idle* if it was free
+//! for at least half of the time since the last report.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

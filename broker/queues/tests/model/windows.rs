@@ -213,7 +213,8 @@ fn own_worker_gets_the_jobs_that_it_asks_for() {
 
 /// Whether the leader reports a member as idle whose job of `job_ms` comes every 400 ms.
 fn is_reported_as_idle(job_ms: u64, is_paused: bool) -> bool {
-    let mut consumer = Consumer::with_backlog(0);
+    let mut consumer = Consumer::with_backlog(1);
+    consumer.drain(|_| Duration::ZERO);
     consumer.script.settings.is_paused = is_paused;
     for _ in 0..20 {
         consumer.poll();

@@ -152,6 +152,8 @@ fn ready_jobs_are_known_after_a_load() {
 #[test]
 fn member_of_several_leaders_is_hurried_to_overdue_jobs() {
     let mut workers = Workers::new(1);
+    // The first save counts as progress, which would hurry the other leaders, too.
+    workers.set_ready(2, 0);
     workers.set_ready(2, 1);
     assert_eq!(workers.after(1_000, &[0]), "012");
     assert!(!workers.hurries(0));
