@@ -56,3 +56,18 @@ async fn unsynced_files_stay_within_the_limit() {
         assert!(open <= f64::from(FILES_MAX + 3), "{open} files after partition {partition}");
     }
 }
+
+/// Runs itself in a process of its own, because the limit applies to all tests of a process.
+#[test]
+fn test_brokers_outgrow_the_soft_limit_of_open_files() {
+    const IS_LIMITED: &str = "HAS_FEW_OPEN_FILES";
+    if std::env::var_os(IS_LIMITED).is_some() {
+        let _brokers = [(); 3].map(|()| thalweg_test::TestBroker::start());
+        return;
+    }
+    let mut shell = std::process::Command::new("sh");
+    shell.args(["-c", r#"ulimit -Sn 40 && exec "$0" outgrow_the_soft_limit"#]);
+    shell.arg(std::env::current_exe().unwrap()).env(IS_LIMITED, "yes");
+    let ran = thalweg_harness::run(&mut shell, b"").good();
+    assert!(ran.stdout.contains("1 passed"), "{ran:?}");
+}

@@ -72,3 +72,12 @@ async fn port_opens_once_its_former_listener_is_closed() {
     drop(former);
     connect(&network, PREFACE).await;
 }
+
+#[tokio::test]
+async fn proxy_serves_both_addresses_of_localhost() {
+    let network = Network::new(1).unwrap();
+    let _line = connect(&network, PREFACE).await;
+    let has_ipv6 = TcpListener::bind("[::1]:0").await.is_ok();
+    let twin = TcpStream::connect(network.address(0).replace("127.0.0.1", "[::1]")).await;
+    assert_eq!(twin.is_ok(), has_ipv6, "{twin:?}");
+}
