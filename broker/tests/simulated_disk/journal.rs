@@ -1,8 +1,11 @@
 //! A whole broker with a journal: its threads reuse the files, and neither a power cut nor a failed
 //! sync loses a record.
 
+use std::path::Path;
+
 use thalweg_broker::base::ByteSize;
 use thalweg_harness::until_blocking;
+use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{Crash, Survivors};
 
 use crate::simulated_disk::machine::Machine;
@@ -35,6 +38,22 @@ fn check_after_power_cut(mut machine: Machine) {
 #[test]
 fn power_cut_keeps_journaled_records() {
     check_after_power_cut(with_reused_journal());
+}
+
+#[test]
+fn shortened_journal_fails_the_check_until_the_next_start() {
+    let names_journal = |machine: &Machine| {
+        let checked = machine.run(async { machine.client().admin().check_cluster(None).await });
+        checked.unwrap().problems.iter().any(|it| it.message.contains("journal was damaged"))
+    };
+    let mut machine = with_reused_journal();
+    machine.lose_power(Crash::seeded(1).leaving(Survivors::Nothing));
+    machine.disk.open(Path::new("/data/journal/000.journal")).unwrap().set_length(0).unwrap();
+    machine.start_broker();
+    until_blocking("the check names the journal", || names_journal(&machine));
+    machine.stop_broker();
+    machine.start_broker();
+    assert!(!names_journal(&machine));
 }
 
 #[test]

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_protocol::{BrokerId, TopicPartition};
+use thalweg_storage::LastStop;
 
 use crate::api::Services;
 use crate::api::registry::is_led_here;
@@ -34,6 +35,7 @@ pub fn own_problems(services: &Services, readiness: &Readiness) -> Vec<OwnProble
     problems.extend(offline_replicas(&image, table));
     problems.extend(open_replicas(&image, table));
     problems.extend(older_disks(&image, table));
+    problems.extend(damaged_journals(&image, table));
     problems.extend(registry(services, &image));
     problems.extend(compaction(services));
     problems.extend(store(services, &image));
@@ -116,6 +118,25 @@ fn older_disks(image: &Image, table: &Table) -> Option<OwnProblem> {
     let remedy = "bring the newer disk back before clients write, or send the newest records \
                   again; this entry ends with the broker's next start";
     Some(OwnProblem { remedy: remedy.to_owned(), ..problem.with_partitions(affected) })
+}
+
+/// The partitions whose only replica may lack its last records, because this start has found both
+/// the journal damaged and the page cache lost. Their logs need not show any gap.
+fn damaged_journals(image: &Image, table: &Table) -> Option<OwnProblem> {
+    let me = table.me();
+    let damage_of = |replica: &Partition| {
+        let dir = replica.dir();
+        let damage = dir.journal_report()?.damage.clone()?;
+        let is_only_copy = image.partition(replica.at())?.is_only_copy(me);
+        (is_only_copy && dir.last_stop() == LastStop::Unclean).then_some((replica.at(), damage))
+    };
+    let affected: BTreeMap<_, _> = table.online().iter().filter_map(|it| damage_of(it)).collect();
+    let summary = format!("broker {me} may have lost records, because its journal was damaged");
+    let problem = OwnProblem::new(ProblemKind::RecordsLost, summary, affected.values().next()?);
+    let remedy = "check the disk, and send the records from before the crash again; this entry \
+                  ends with the broker's next start";
+    let problem = problem.with_partitions(affected.into_keys().collect());
+    Some(OwnProblem { remedy: remedy.to_owned(), ..problem })
 }
 
 fn new_partitions(image: &Image, table: &Table) -> Option<OwnProblem> {
