@@ -8,7 +8,7 @@ use thalweg_operations::values::{self, grouped};
 
 use super::command_line::CommandLine;
 use super::snapshot::Snapshot;
-use super::ui::{self, Figure, Page, Section, SettingRow, Tone, links};
+use super::ui::{self, Figure, Icon, Page, Section, SettingRow, Tone, links};
 use super::viewer::Viewer;
 use crate::error::HttpError;
 use crate::extract::Path;
@@ -37,7 +37,8 @@ async fn list(viewer: Viewer) -> Response {
         (CommandLine::without_name("cluster status").markup(&viewer))
     };
     let summary = html! { @if count > 0 { span.dim { (values::count(count, "broker")) } } };
-    viewer.page(Page::new(Section::Brokers, "Brokers").summary(summary), &body)
+    let moves = html! { a #show-moves .button href="/moves" { (ui::icon(Icon::Moves)) "Moves" } };
+    viewer.page(Page::new(Section::Brokers, "Brokers").summary(summary).actions(moves), &body)
 }
 
 /// The state of a broker as a badge.
