@@ -45,25 +45,30 @@ pub(crate) fn capitalised(text: &str) -> String {
     text
 }
 
-fn without_label(line: &str) -> String {
-    let rest = TERMINAL_LABELS.iter().find_map(|label| line.trim_start().strip_prefix(label));
-    rest.map_or_else(|| line.to_owned(), capitalised)
-}
-
 /// A message that the command line also prints. Its line breaks stay, its labels go, and parts
 /// between backticks are set as code.
 pub(crate) fn prose(text: &str) -> Markup {
     html! {
-        @for (number, line) in text.trim().lines().map(without_label).enumerate() {
+        @for (number, line) in text.trim().lines().enumerate() {
             @if number > 0 { br; }
-            @let is_balanced = line.matches('`').count().is_multiple_of(2);
-            @if is_balanced {
-                @for (index, part) in line.split('`').enumerate() {
-                    @if index.is_multiple_of(2) { (name(part)) } @else { code { (name(part)) } }
-                }
+            @let labelled = TERMINAL_LABELS.iter().find_map(|label| line.trim_start().strip_prefix(label));
+            @if let Some(rest) = labelled {
+                // The style sheet adds the capital, which a command must not get.
+                span.sentence[!rest.starts_with('`')] { (with_code(rest)) }
             } @else {
-                (name(&line))
+                (with_code(line))
             }
+        }
+    }
+}
+
+fn with_code(line: &str) -> Markup {
+    if !line.matches('`').count().is_multiple_of(2) {
+        return name(line);
+    }
+    html! {
+        @for (index, part) in line.split('`').enumerate() {
+            @if index.is_multiple_of(2) { (name(part)) } @else { code { (name(part)) } }
         }
     }
 }
@@ -144,7 +149,8 @@ mod tests {
     #[test]
     fn labels_of_the_terminal_are_left_out() {
         let message = "warning: the disk is full\n  hint: add a note: any";
-        assert_eq!(prose(message).into_string(), "The disk is full<br>Add a note: any");
+        let expected = r#"<span class="sentence">the disk is full</span><br><span class="sentence">add a note: any</span>"#;
+        assert_eq!(prose(message).into_string(), expected);
     }
 
     #[test]
