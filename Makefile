@@ -295,7 +295,7 @@ exactly-once: ## Streams, Connect, Flink and our example copy records through ki
 queue-kills: ## Java, librdkafka, franz-go, our worker and curl share an ordered queue through kills; needs Java, Maven and Go: make queue-kills KILLS=3
 	@KILLS=$(KILLS) tools/support/interop/queue.sh
 
-trash-clients: ## Java, librdkafka and franz-go run while their topics are deleted and restored; needs Java, Maven, Go and Python
+trash-clients: ## Java, librdkafka and franz-go run while their topics are deleted, restored or created again; needs Java, Maven, Go and Python
 	@tools/support/interop/trash.sh
 
 tiering-kills: ## four clients read ten times what three brokers' disks hold, after kills; needs Java, Maven, Go and SeaweedFS

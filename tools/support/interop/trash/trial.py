@@ -221,7 +221,7 @@ class Application:
     def go_on(self) -> None:
         """Waits until all roles work, and restarts the application if they do not."""
         began = time.monotonic()
-        seconds = ABSENCE_SECONDS if self.expected_restarts else WAIT_SECONDS
+        seconds = min(WAIT_SECONDS, 90) if self.expected_restarts else WAIT_SECONDS
         if wait_until(lambda: not self.stalled_roles(), seconds):
             self.say(f"goes on after {time.monotonic() - began:.0f} s")
             return
