@@ -112,6 +112,7 @@ pub(super) const HABITS: &[Habit] = &[
     row("--all-groups", "group", Hint("name the groups; `thalweg group list` shows all groups with their lag")),
     row("--all-topics", "group reset", Needless),
     row("--to-datetime *", "group reset", Means("--to-time=*")),
+    row("--from *", "group reset", Hint("--to takes the new position, such as --to 1h")),
     row("--reason *", "queue redrive", Hint("`thalweg queue letters QUEUE --reason TEXT` lists those letters; name their positions here, such as 0/17")),
     row("--allow-principal|--deny-principal|--principal|--operation *", "acl", Hint("the user and the operations are arguments: `thalweg acl add billing read,write --topic orders`, with --deny for a denial")),
 

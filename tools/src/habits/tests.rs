@@ -78,6 +78,7 @@ fn unclear_habits_get_advice() {
         ("topic list --command-config admin.properties", "--ca-file"),
         ("migrate --bootstrap-server h:1", "names the source"),
         ("serve -b h:1", "--listen"),
+        ("group reset g --from 1h", "--to 1h"),
         ("queue redrive mailers --reason timeout", "thalweg queue letters"),
         ("-b h:1 -L", "thalweg cluster status"),
     ] {
