@@ -23,6 +23,7 @@ pub fn all() -> Vec<Row> {
     [
         records(),
         topics(),
+        merges(),
         groups(),
         queues(),
         cluster(),
@@ -197,6 +198,21 @@ fn topics() -> Vec<Row> {
             displaced_name: None,
             check_groups_only: false,
         }),
+        native(&[(Delete, Topic)], |it| n::PurgeTopicRequest { topic: it.trashed })
+            .or((Delete, Cluster))
+            .by_id(),
+        native(&[(Alter, Topic)], move |it| alter(it.topic, Some(2), Vec::new(), None)),
+        native(&[(AlterConfigs, Topic)], move |it| alter(it.topic, None, setting(), None)),
+        native(&[(AlterConfigs, Topic)], move |it| alter(it.topic, None, Vec::new(), None)),
+        native(&[(Alter, Topic), (Alter, Cluster), (AlterConfigs, Topic)], move |it| {
+            alter(it.topic, Some(2), setting(), Some(1))
+        })
+        .since(1),
+    ]
+}
+
+fn merges() -> Vec<Row> {
+    vec![
         native(&[(Alter, Cluster)], |it| n::MergeTopicRequest {
             topic: it.id,
             newer: it.id,
@@ -220,16 +236,6 @@ fn topics() -> Vec<Row> {
             fences_members: false,
             positions: Vec::new(),
         }),
-        native(&[(Delete, Topic)], |it| n::PurgeTopicRequest { topic: it.trashed })
-            .or((Delete, Cluster))
-            .by_id(),
-        native(&[(Alter, Topic)], move |it| alter(it.topic, Some(2), Vec::new(), None)),
-        native(&[(AlterConfigs, Topic)], move |it| alter(it.topic, None, setting(), None)),
-        native(&[(AlterConfigs, Topic)], move |it| alter(it.topic, None, Vec::new(), None)),
-        native(&[(Alter, Topic), (Alter, Cluster), (AlterConfigs, Topic)], move |it| {
-            alter(it.topic, Some(2), setting(), Some(1))
-        })
-        .since(1),
     ]
 }
 
