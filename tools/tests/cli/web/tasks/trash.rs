@@ -25,7 +25,7 @@ fn deleted_topic_is_restored_in_place_of_a_newer_topic() {
     });
     let path = delete(&http);
     assert!(!http.get(&path).good().text().contains("restore-displace"));
-    let missing = http.get("/topics/events").failed(404, &["It was deleted"]).text();
+    let missing = http.get("/topics/events").failed(404, &["it was deleted"]).text();
     assert!(!missing.contains("creates one"), "{missing}");
 
     line(&broker, "topic create events").good();
