@@ -63,6 +63,6 @@ create_sink() {
 
 become_share_consumer() { become_jvm "$kafka_jars/*" ShareWorker "$thalweg_address" share-consumer; }
 
-become_http_worker() { exec "$workers/curl.sh" http-worker "${thalweg_http_addresses[@]}"; }
+become_http_worker() { exec "$python" -Bu "$applications/http_worker.py" "$thalweg_http" http-worker; }
 
 become_thalweg_work() { exec "$thalweg" work thalweg-work -- "$workers/job.sh" thalweg; }

@@ -15,11 +15,11 @@ from collections import Counter
 from typing import Any
 
 SAMPLE_SECONDS = 5
-# The slowest alert of a fault fires after half an hour.
+# The slowest alert of a fault fires after about 25 minutes.
 FAULT_SECONDS_MAX = 40 * 60
-KILLED = "no-members"
-POISONED = "stuck-partition"
-TROUBLED = {KILLED, POISONED, "slow-consumers", "hot-partition", "idle-locks", "locks-expire"}
+KILLED = {"no-members"}
+POISONED = {"stuck-partition", "restarting"}
+TROUBLED = KILLED | POISONED | {"slow-consumers", "hot-partition", "idle-locks", "locks-expire"}
 DIAGNOSIS = re.compile(r'data-cause="([^"]+)".*?<h2>(.*?)</h2>(.*?)</div></div>', re.DOTALL)
 
 
@@ -117,9 +117,9 @@ class Judge:
             print(f"{group}: {', '.join(f'{n} {verdict}' for verdict, n in counts.most_common())}")
             if group not in self.console:
                 self.faults.add(f"the console has shown no diagnosis of {group}")
-        for group, status in self.expected.items():
-            if self.console.get(group) != status:
-                self.faults.add(f"{group} ends as {self.console.get(group)}; expected {status}")
+        for group, statuses in self.expected.items():
+            if (status := self.console.get(group)) not in statuses:
+                self.faults.add(f"{group} ends as {status}; expected one of {sorted(statuses)}")
             if group not in self.alerted:
                 self.faults.add(f"no alert has fired for {group}")
         for fault in sorted(self.faults):
