@@ -7,7 +7,8 @@
 #   tools/support/interop/diagnoses.sh --record            only record how the programs commit, for seven minutes
 #   THALWEG=PATH RULES=FILE tools/support/interop/diagnoses.sh     this binary instead of a new build, and these alerts
 #
-# Needs Java, Maven, Node and Python. diagnoses/programs.sh has the programs, and diagnoses/recording.py the format of a recording.
+# Needs Java, Maven, Node, Python, and a quiet machine: with starved brokers, workers really are too slow.
+# diagnoses/programs.sh has the programs, and diagnoses/recording.py the format of a recording.
 # The recordings, the verdicts and the output of brokers and programs are left in target/diagnoses/.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
@@ -111,6 +112,7 @@ fi
 
 start_prometheus
 start_programs
+observe start "${readers[@]}" "${queue_workers[@]}" || fail "not all programs have started"
 status=0
 observe --prometheus "$prometheus_address" --minutes "$minutes" healthy "${readers[@]}" "${queue_workers[@]}" || status=1
 for program in "${killed[@]}"; do kill_now "${pid_of[$program]}"; done

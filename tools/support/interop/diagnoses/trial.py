@@ -3,7 +3,9 @@
 import argparse
 import sys
 import time
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 from kafka import KafkaAdminClient  # type: ignore[import-not-found, unused-ignore]
 from recording import Recording
@@ -13,7 +15,7 @@ from verdicts import Judge, describe
 # Each program finds these records in each partition, as a new service does.
 BACKLOG = 100
 CONNECT_WORKERS = "connect-workers"
-START_SECONDS_MAX = 300
+START_SECONDS_MAX = 600
 
 # Shapes of traffic, with their seconds or their share of the time.
 RECORDED = [("none", 20), ("steady", 240), ("none", 150)]
@@ -27,13 +29,21 @@ HEALTHY = [
 ]
 
 
-def have_started(http: str, groups: list[str]) -> bool:
-    """Whether each program has joined its group, committed, or finished a job."""
-    for name in groups:
-        group = describe(http, name)
-        if not group or not (group["members"] or any(p["committed"] for p in group["partitions"])):
+def await_programs(http: str, groups: list[str], pause: Callable[[], None]) -> bool:
+    deadline = time.time() + START_SECONDS_MAX
+    while late := [name for name in groups if not has_started(describe(http, name))]:
+        if time.time() > deadline:
+            print(f"not started within {START_SECONDS_MAX} s: {', '.join(late)}")
             return False
+        pause()
     return True
+
+
+def has_started(group: dict[str, Any] | None) -> bool:
+    """Whether the program has joined its group, committed, or finished a job."""
+    if not group:
+        return False
+    return bool(group["members"]) or any(each["committed"] for each in group["partitions"])
 
 
 def fill(traffic: Traffic) -> bool:
@@ -60,11 +70,8 @@ def record(options: argparse.Namespace, traffic: Traffic, groups: list[str]) -> 
         for partition in range(PARTITIONS):
             recordings[name].add(start, f"end {partition} {BACKLOG}")
         recordings[name].add(start, "traffic none")
-    while not have_started(options.http, groups):
-        if time.time() > start + START_SECONDS_MAX:
-            print(f"not all programs have started within {START_SECONDS_MAX} s")
-            return False
-        sample()
+    if not await_programs(options.http, groups, sample):
+        return False
     for shape, seconds in RECORDED:
         if shape != traffic.shape:
             for name in options.programs:
@@ -86,13 +93,11 @@ def record(options: argparse.Namespace, traffic: Traffic, groups: list[str]) -> 
     return True
 
 
+def await_start(options: argparse.Namespace, _: Traffic, groups: list[str]) -> bool:
+    return await_programs(options.http, groups, lambda: time.sleep(1))
+
+
 def watch_healthy(options: argparse.Namespace, traffic: Traffic, groups: list[str]) -> bool:
-    deadline = time.time() + START_SECONDS_MAX
-    while not have_started(options.http, groups):
-        if time.time() > deadline:
-            print(f"not all programs have started within {START_SECONDS_MAX} s")
-            return False
-        time.sleep(1)
     judge = Judge(options, groups)
     for shape, share in HEALTHY:
         traffic.shape = shape
@@ -122,14 +127,14 @@ def main() -> bool:
     parser.add_argument("--minutes", type=int)
     parser.add_argument("--killed", default="")
     parser.add_argument("--poisoned", default="")
-    parser.add_argument("mode", choices=["fill", "record", "healthy", "faults"])
+    parser.add_argument("mode", choices=["fill", "record", "start", "healthy", "faults"])
     parser.add_argument("programs", nargs="+")
     options = parser.parse_args()
     traffic = Traffic(options.brokers, options.programs)
     if options.mode == "fill":
         return fill(traffic)
     traffic.start()
-    modes = {"record": record, "healthy": watch_healthy, "faults": watch_faults}
+    modes = {"record": record, "start": await_start, "healthy": watch_healthy, "faults": watch_faults}
     return modes[options.mode](options, traffic, [*options.programs, CONNECT_WORKERS])
 
 

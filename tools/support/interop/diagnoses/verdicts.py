@@ -14,7 +14,7 @@ import urllib.request
 from collections import Counter
 from typing import Any
 
-SAMPLE_SECONDS = 5
+PAUSE_SECONDS = 5
 # The slowest alert of a fault fires after about 25 minutes.
 FAULT_SECONDS_MAX = 40 * 60
 KILLED = {"no-members"}
@@ -69,7 +69,7 @@ class Judge:
                     counts[f"{source} {status}"] += 1
                     self.judge_status(group, source, status, sentence)
         self.judge_alerts()
-        time.sleep(SAMPLE_SECONDS - time.time() % SAMPLE_SECONDS)
+        time.sleep(PAUSE_SECONDS)
 
     def judge_status(self, group: str, source: str, status: str, sentence: str) -> None:
         if source == "console":
