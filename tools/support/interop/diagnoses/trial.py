@@ -134,7 +134,12 @@ def main() -> bool:
     if options.mode == "fill":
         return fill(traffic)
     traffic.start()
-    modes = {"record": record, "start": await_start, "healthy": watch_healthy, "faults": watch_faults}
+    modes = {
+        "record": record,
+        "start": await_start,
+        "healthy": watch_healthy,
+        "faults": watch_faults,
+    }
     return modes[options.mode](options, traffic, [*options.programs, CONNECT_WORKERS])
 
 
