@@ -31,7 +31,7 @@ use crate::state::EpochTable;
 /// segment is not worth the syncs of a roll each time.
 const ROLLED_BYTES_MIN: u64 = 16 * 1024 * 1024;
 
-/// The largest difference between the clocks of two replicas that [`Log::is_nearly_due`] allows for.
+/// The largest difference between the clocks of two replicas in [`Log::is_nearly_due`].
 const CLOCK_MARGIN_MS_MAX: i64 = 5 * 60 * 1_000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
