@@ -7,7 +7,7 @@ use thalweg_client::QueueLimit;
 
 use super::group::{Followed, Group};
 use super::queue_findings::words;
-use super::rate::per_hour;
+use super::rate;
 use super::sentence::{limit_sentence, lost_locks_sentence, missing_sentence};
 use super::status::Status;
 use crate::migration::PROGRESS_GROUP;
@@ -173,6 +173,7 @@ fn with_figures(group: &Group, status: Status, culprit: Option<&Followed>) -> Op
 fn trend(group: &Group, status: Status, culprit: Option<&Followed>) -> Option<String> {
     let progress = &group.progress;
     let growth = progress.growth_per_hour.unwrap_or(0).unsigned_abs();
+    let per_hour = |records: u64| rate::per_hour(records, growth);
     let written = per_hour(group.partitions.iter().map(|it| it.written_per_hour).sum());
     Some(match status {
         Status::CatchingUp => {

@@ -113,9 +113,10 @@ pub fn short(number: i64) -> String {
     }
 }
 
-/// Formats a number of records an hour in a unit of time that suits it.
-pub(super) fn per_hour(records: u64) -> String {
-    match records {
+/// Formats a number of records an hour in the unit of time that suits the rate `scale`, so that
+/// two rates can be compared.
+pub(super) fn per_hour(records: u64, scale: u64) -> String {
+    match scale {
         ..600 => format!("{} an hour", values::count(records, "record")),
         600..36_000 => format!("{} a minute", values::count(records / 60, "record")),
         _ => format!("{} a second", values::count(records / 3_600, "record")),

@@ -143,7 +143,7 @@ fn advice_shows_the_figures_of_a_trend() {
         "Its lag shrinks by 500 records a second. At this pace, it is gone in 12.0 s."
     );
     assert!(advice(1_200).starts_with(
-        "Producers write 20 records a second, and the lag grows by 20 records a minute."
+        "Producers write 1,200 records a minute, and the lag grows by 20 records a minute."
     ));
 }
 
