@@ -119,6 +119,8 @@ impl<'a> Merge<'a> {
                 break;
             }
         }
+        // A consumer may have started during a long copy.
+        self.refuse_assigning_consumers().await?;
         let (hold, final_ends) = self.stop_writes().await?;
         let verified_ends = self.catch_up(&verified_ends).await?;
         if let Some(index) =
@@ -163,13 +165,16 @@ impl<'a> Merge<'a> {
             if connections.iter().all(Vec::is_empty) {
                 return Ok(());
             }
+            let newer = self.pair.admin.describe_topic_metadata(&self.pair.name).await?;
+            let leaders: Vec<_> = newer.partitions.iter().map(|it| it.leader).collect();
+            let connections: Vec<_> = leaders.iter().copied().zip(connections).collect();
+            let readers = TopicReader::find_all(&self.pair, 0).await?;
             let mut members = Vec::new();
-            for reader in
-                TopicReader::find_all(&self.pair, 0).await?.iter().filter(|it| it.has_members())
-            {
-                members.extend(reader.client_ids().await?);
+            for reader in readers.iter().filter(|reader| reader.has_members()) {
+                members.extend(reader.members(&leaders).await?);
             }
-            match assigning_consumer(&connections, &members) {
+            let counts_only_owners = readers.iter().any(TopicReader::has_offsets_without_members);
+            match assigning_consumer(&connections, &members, counts_only_owners) {
                 None => return Ok(()),
                 Some(finding) if Instant::now() >= deadline => {
                     return Err(self.pair.refusal([finding]));

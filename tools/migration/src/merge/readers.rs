@@ -8,7 +8,7 @@ use thalweg_client::MissingShard;
 use thalweg_operations::trash::RepeatingGroup;
 use thalweg_operations::{Failure, values};
 use thalweg_protocol::native::{GroupPosition, MergeGroupRequest, MergeGroupResponse};
-use thalweg_protocol::{Offset, PartitionIndex};
+use thalweg_protocol::{BrokerId, Offset, PartitionIndex};
 use thalweg_queues::{ExportSummary, MergedQueue};
 use thalweg_verdicts::table::merge;
 use thalweg_verdicts::{Finding, Subject};
@@ -29,6 +29,13 @@ pub(super) struct TopicReader<'a> {
     hold: u64,
     /// The coordinator's last response.
     pub(super) state: MergeGroupResponse,
+}
+
+/// A member of a group that reads the newer topic.
+pub(super) struct ReadingMember {
+    client_id: String,
+    /// The leaders of the partitions that it owns there.
+    leaders: Vec<BrokerId>,
 }
 
 /// The effect of a merge on one group or queue.
@@ -68,9 +75,27 @@ impl<'a> TopicReader<'a> {
         !self.state.is_queue && self.state.readers > 0
     }
 
-    pub(super) async fn client_ids(&self) -> Result<Vec<String>, Failure> {
+    /// Whether it has committed in the newer topic, although no member reads that topic. Its
+    /// consumers have stopped, or assign their partitions themselves.
+    pub(super) fn has_offsets_without_members(&self) -> bool {
+        !self.state.is_queue && self.state.readers == 0 && !self.state.newer.is_empty()
+    }
+
+    /// `leaders` has the leader of each partition of the newer topic.
+    pub(super) async fn members(
+        &self,
+        leaders: &[BrokerId],
+    ) -> Result<Vec<ReadingMember>, Failure> {
+        let leader_of = |partition: &PartitionIndex| {
+            leaders.get(usize::try_from(partition.get()).ok()?).copied()
+        };
         let members = self.pair.admin.describe_group(&self.name).await?.members;
-        Ok(members.into_iter().map(|member| member.client_name).collect())
+        let members = members.into_iter().map(|member| {
+            let owned = member.owned.iter().filter(|owned| owned.topic == self.pair.newer);
+            let leaders = owned.flat_map(|owned| &owned.partitions).filter_map(leader_of).collect();
+            ReadingMember { client_id: member.client_name, leaders }
+        });
+        Ok(members.collect())
     }
 
     /// Asks the coordinator until the condition holds or the deadline has passed. Returns whether
@@ -214,7 +239,10 @@ impl<'a> TopicReader<'a> {
         };
         let mut findings = Vec::new();
         if repeated > 0 {
-            findings.push(finding(merge::REPEATS).with("repeated", values::count(repeated, item)));
+            // Members go on reading, and also repeat what they have not committed yet.
+            let bound = if self.has_members() { "at least " } else { "" };
+            let repeated = format!("{bound}{}", values::count(repeated, item));
+            findings.push(finding(merge::REPEATS).with("repeated", repeated));
         }
         if new_partitions > 0 {
             let finding =
@@ -284,16 +312,24 @@ fn request(pair: &MergedPair<'_>, group: &str, hold: u64) -> MergeGroupRequest {
     }
 }
 
-/// Names a client that has more connections to one leader than members in groups. Each list of
-/// `connections` has the client ids at one leader.
+/// Names a client that has more connections to one leader than members in groups. `connections`
+/// has each leader with the client ids of its connections.
+///
+/// A member keeps its connection when it loses a partition, so normally every member counts. But
+/// most programs have the same default client id, and an idle member would hide an assigning
+/// consumer. With `counts_only_owners`, a member counts only at the leaders of its partitions.
 pub(super) fn assigning_consumer(
-    connections: &[Vec<String>],
-    members: &[String],
+    connections: &[(BrokerId, Vec<String>)],
+    members: &[ReadingMember],
+    counts_only_owners: bool,
 ) -> Option<Finding> {
-    let count =
-        |clients: &[String], client: &String| clients.iter().filter(|it| *it == client).count();
-    let client = connections.iter().find_map(|clients| {
-        clients.iter().find(|client| count(clients, client) > count(members, client))
+    let client = connections.iter().find_map(|(leader, clients)| {
+        let counted =
+            members.iter().filter(|it| !counts_only_owners || it.leaders.contains(leader));
+        clients.iter().find(|client| {
+            let member_count = counted.clone().filter(|it| it.client_id == **client).count();
+            clients.iter().filter(|it| it == client).count() > member_count
+        })
     })?;
     let finding = Finding::new(merge::ASSIGNING_CONSUMER, Subject::Everything);
     Some(finding.with("client", format_args!("{client:?}")))
@@ -311,15 +347,34 @@ mod tests {
     use super::*;
     use crate::tests::assert_codes;
 
+    fn ids(text: &str) -> Vec<String> {
+        text.split_whitespace().map(str::to_owned).collect()
+    }
+
+    /// Members that own partitions only at this leader.
+    fn members_at(leader: i32, client_ids: &str) -> Vec<ReadingMember> {
+        let member = |client_id| ReadingMember { client_id, leaders: vec![BrokerId::new(leader)] };
+        ids(client_ids).into_iter().map(member).collect()
+    }
+
     #[test]
     fn connection_without_a_member_refuses_the_merge() {
-        let ids = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
-        let connections = [ids("a b"), ids("a a")];
-        assert_codes(assigning_consumer(&connections, &ids("a a b c")), &[]);
+        let connections = [(BrokerId::new(1), ids("a b")), (BrokerId::new(2), ids("a a"))];
+        assert_codes(assigning_consumer(&connections, &members_at(1, "a a b c"), false), &[]);
         for members in ["a b", "a a", ""] {
-            let finding = assigning_consumer(&connections, &ids(members));
+            let finding = assigning_consumer(&connections, &members_at(1, members), false);
             assert_codes(finding, &[merge::ASSIGNING_CONSUMER]);
         }
+    }
+
+    #[test]
+    fn member_at_another_leader_hides_no_assigning_consumer() {
+        let connections = [(BrokerId::new(1), ids("a a"))];
+        let mut members = members_at(1, "a");
+        members.extend(members_at(2, "a"));
+        let finding = assigning_consumer(&connections, &members, true);
+        assert_codes(finding, &[merge::ASSIGNING_CONSUMER]);
+        assert_codes(assigning_consumer(&connections, &members_at(1, "a a"), true), &[]);
     }
 
     #[test]
