@@ -46,8 +46,7 @@ pub(super) struct Partition {
     pub(super) recovery_point: Option<Offset>,
     /// The offset that the segments must reach, if it is known.
     pub(super) end_min: Option<Offset>,
-    /// Records below this offset were deleted. Their bytes remain until their whole segment is
-    /// deleted.
+    /// Records below this offset were deleted. Their bytes may remain for a day.
     pub(super) log_start: Offset,
     /// Whether the folder records each deletion, so that a gap before its first segment is damage.
     pub(super) has_start_mark: bool,

@@ -27,8 +27,8 @@ const FINAL: &str = "The deletion is final.";
 
 const FINAL_FOR_SPACE: &str = "The deletion is final, because a disk needs the space.";
 
-const NOTHING_FREED: &str = "note: nothing was freed. Deleted records take space until their whole \
-                             segment is deleted, or the disk is full";
+const NOTHING_FREED: &str = "note: nothing was freed yet. Deleted records free their space within \
+                             a day, or at once if the disk is full";
 
 /// The new log start of a partition.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
