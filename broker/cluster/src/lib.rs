@@ -112,7 +112,7 @@ pub use metadata::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     BrokerRemoved, CatalogBegun, CatalogWritten, ClusterCreated, ClusterRecovered,
     ControllerChanged, CredentialsChanged, DEFAULTS_SINCE, DirectoryAssigned, DirectoryRegistered,
-    DrainChanged, FactorChanged, GroupConfigChanged, HeadsChanged, LeaderEpochsRaised,
+    DrainChanged, FactorChanged, GroupConfigChanged, HeadsChanged, LeaderEpochsRaised, LostName,
     METADATA_VERSION, MIRRORS_SINCE, MetadataVersionRaised, NamesLost, OPERATIONS_SINCE,
     OWNERS_SINCE, PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved,
     QUEUES_SINCE, QUORUM_SINCE, QuotaChanged, REGISTRY_SINCE, Record, RequestsAnswered,

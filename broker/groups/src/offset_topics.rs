@@ -26,7 +26,7 @@ pub(crate) struct OffsetTopics {
 struct OffsetTopic {
     /// The number of its offsets in all groups.
     offsets: usize,
-    /// Its last name outside the trash, unless it was missing already when its offsets were loaded.
+    /// Its last name outside the trash, unless the metadata lacked it when its offsets were loaded.
     name: Option<Name>,
 }
 
@@ -62,10 +62,18 @@ impl OffsetTopics {
         self.by_id.get(&id)?.name.as_deref()
     }
 
-    pub(crate) fn remember_names(&mut self, topics: &dyn Topics) {
+    /// Looks all names up after a load. Returns the names of deleted topics, which may have passed
+    /// to newer topics while no coordinator ran.
+    pub(crate) fn remember_names(&mut self, topics: &dyn Topics) -> TopicChanges {
+        let mut missed = TopicChanges::default();
         for (id, topic) in &mut self.by_id {
-            topic.name = last_name(*id, topics);
+            let deleted_name = || topics.last_name_of_deleted(*id).map(Name::from);
+            topic.name = last_name(*id, topics).or_else(deleted_name);
+            if topics.with_id(*id).is_none() {
+                missed.names.extend(topic.name.as_deref().map(str::to_owned));
+            }
         }
+        missed
     }
 
     /// Remembers the current names of the changed topics. Returns whether a topic with offsets had

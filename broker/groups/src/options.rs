@@ -128,6 +128,12 @@ pub trait Topics: Sync {
         None
     }
 
+    /// The last name of a topic that was deleted for good, if the metadata still has it. May be
+    /// slow.
+    fn last_name_of_deleted(&self, _: TopicId) -> Option<&str> {
+        None
+    }
+
     fn is_trashed(&self, id: TopicId) -> bool {
         self.trashed_name(id).is_some()
     }

@@ -122,7 +122,7 @@ impl Groups {
     /// Completes the load: starts a new session for every member, and recomputes unfinished
     /// targets. Returns the records to write.
     pub(crate) fn loaded(&mut self, context: &GroupContext<'_>) -> Vec<Record> {
-        self.table.offset_topics.remember_names(context.topics);
+        let missed_changes = self.table.offset_topics.remember_names(context.topics);
         // Skipped damage may have left a creator without its group.
         let left = self.creators.iter().filter(|(name, _)| !self.table.contains(name));
         for (name, _) in left.collect::<Vec<_>>() {
@@ -147,6 +147,7 @@ impl Groups {
             self.dirty.insert(name);
         }
         self.queues(context).follow_all_topic_names();
+        self.replaced_topics(context).follow(&missed_changes);
         self.rebalances(context).settle();
         self.check_totals();
         self.take_written()

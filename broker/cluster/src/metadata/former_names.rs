@@ -7,8 +7,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use thalweg_protocol::{LeaderEpoch, TopicName};
+use thalweg_protocol::{LeaderEpoch, TopicId, TopicName};
 
+use super::record::LostName;
 use crate::access::SharedMap;
 
 /// The number of names that are remembered.
@@ -19,19 +20,20 @@ pub(crate) const FORMER_NAMES_MAX: usize = 10_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct FormerNames {
     highest_epochs: SharedMap<TopicName, LeaderEpoch>,
-    /// The same names, in the order in which they were last lost.
-    order: Arc<VecDeque<TopicName>>,
+    /// The same names, in the order in which they were last lost, each with the topic that lost it.
+    order: Arc<VecDeque<(TopicName, TopicId)>>,
 }
 
 impl FormerNames {
-    pub(super) fn remember(&mut self, name: &TopicName, epoch: LeaderEpoch) {
+    pub(super) fn remember(&mut self, lost: &LostName) {
+        let LostName { name, topic, highest_epoch } = lost;
         let order = Arc::make_mut(&mut self.order);
         if self.highest_epochs.get(name).is_some() {
-            order.retain(|other| other != name);
+            order.retain(|(other, _)| other != name);
         }
-        order.push_back(name.clone());
-        self.highest_epochs.update(name.clone(), |known| known.max(Some(epoch)));
-        for oldest in order.drain(..order.len().saturating_sub(FORMER_NAMES_MAX)) {
+        order.push_back((name.clone(), *topic));
+        self.highest_epochs.update(name.clone(), |known| known.max(Some(*highest_epoch)));
+        for (oldest, _) in order.drain(..order.len().saturating_sub(FORMER_NAMES_MAX)) {
             self.highest_epochs.remove(&oldest);
         }
     }
@@ -40,9 +42,17 @@ impl FormerNames {
         self.highest_epochs.get(name).copied()
     }
 
-    /// Each name with its highest epoch, the oldest first.
-    pub(super) fn entries(&self) -> Vec<(TopicName, LeaderEpoch)> {
-        let entry = |name: &TopicName| Some((name.clone(), self.highest_epoch(name)?));
+    /// The last name that this topic has lost. Visits all names.
+    pub(super) fn lost_by(&self, topic: TopicId) -> Option<&TopicName> {
+        self.order.iter().rev().find(|(_, id)| *id == topic).map(|(name, _)| name)
+    }
+
+    /// All names, the oldest first.
+    pub(super) fn entries(&self) -> Vec<LostName> {
+        let entry = |(name, topic): &(TopicName, TopicId)| {
+            let highest_epoch = self.highest_epoch(name)?;
+            Some(LostName { name: name.clone(), topic: *topic, highest_epoch })
+        };
         self.order.iter().filter_map(entry).collect()
     }
 }

@@ -660,6 +660,12 @@ impl Image {
         highest.map_or(LeaderEpoch::FIRST, LeaderEpoch::next)
     }
 
+    /// The last name of a topic that was deleted for good, unless a later topic has lost the same
+    /// name. Visits all former names.
+    pub fn last_name_of_deleted(&self, topic: TopicId) -> Option<&TopicName> {
+        self.former_names.lost_by(topic)
+    }
+
     pub const fn has_trash(&self) -> bool {
         self.topics.trashed_count() > 0
     }

@@ -341,8 +341,16 @@ fields! {
 
     /// Names that topics have lost before a snapshot was taken.
     pub struct NamesLost {
-        /// The oldest first, each with the highest leader epoch of its former topics.
-        pub names: Vec<(TopicName, LeaderEpoch)>,
+        /// The oldest first.
+        pub names: Vec<LostName>,
+    }
+
+    pub struct LostName {
+        pub name: TopicName,
+        /// The last topic that has lost the name.
+        pub topic: TopicId,
+        /// The highest leader epoch of all topics that have lost the name.
+        pub highest_epoch: LeaderEpoch,
     }
 
     /// Responses to requests that changed the metadata. A repeated request gets the same response,

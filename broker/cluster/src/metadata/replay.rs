@@ -9,9 +9,9 @@ use super::image::{Broker, Configs, Image, Partition, RemovedBroker, Topic};
 use super::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     ClusterCreated, ClusterRecovered, DirectoryAssigned, DirectoryRegistered, DrainChanged,
-    HeadsChanged, METADATA_VERSION, PartitionChanged, PartitionsAdded, ProducerIdsGranted,
-    ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE, SHARING_SINCE, TopicConfigChanged,
-    TopicCreated, TopicRenamed,
+    HeadsChanged, LostName, METADATA_VERSION, PartitionChanged, PartitionsAdded,
+    ProducerIdsGranted, ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE, SHARING_SINCE,
+    TopicConfigChanged, TopicCreated, TopicRenamed,
 };
 use super::replay_error::ReplayError;
 use super::request_id::AnsweredRequest;
@@ -92,8 +92,8 @@ impl Image {
                 Ok(())
             }
             Record::NamesLost(record) => {
-                for (name, epoch) in &record.names {
-                    self.former_names.remember(name, *epoch);
+                for lost in &record.names {
+                    self.former_names.remember(lost);
                 }
                 Ok(())
             }
@@ -357,7 +357,11 @@ impl Image {
     /// Remembers the name that a topic loses. A snapshot of an earlier version cannot keep it.
     fn remember_name(&mut self, topic: &Topic) {
         if self.metadata_version >= SHARING_SINCE {
-            self.former_names.remember(topic.public_name(), topic.highest_leader_epoch());
+            self.former_names.remember(&LostName {
+                name: topic.public_name().clone(),
+                topic: topic.id,
+                highest_epoch: topic.highest_leader_epoch(),
+            });
         }
     }
 

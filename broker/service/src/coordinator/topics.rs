@@ -63,6 +63,10 @@ impl Topics for ImageTopics {
         Some(self.image.topic(id)?.trashed.as_ref()?.name.as_str())
     }
 
+    fn last_name_of_deleted(&self, id: TopicId) -> Option<&str> {
+        Some(self.image.last_name_of_deleted(id)?.as_str())
+    }
+
     fn may_be_incomplete(&self) -> bool {
         self.table.has_lost_metadata()
     }

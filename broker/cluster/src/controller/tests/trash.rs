@@ -12,7 +12,7 @@ use crate::controller::{
     Deletion, MergeChange, RestoreOrder, TopicChange, TopicSelector, plan_new_cluster, recover,
 };
 use crate::metadata::former_names::FORMER_NAMES_MAX;
-use crate::metadata::record::{NamesLost, UPKEEP_SINCE, WITNESSES_SINCE};
+use crate::metadata::record::{LostName, NamesLost, UPKEEP_SINCE, WITNESSES_SINCE};
 use crate::metadata::trashed::Trashed;
 use crate::purging::{Purge, PurgeFacts, PurgeReason, TrashOnDisk, due_purges};
 use crate::usage::DiskUsage;
@@ -297,11 +297,15 @@ fn earlier_metadata_knows_only_the_epochs_in_the_trash() {
 fn only_the_last_names_are_remembered() {
     let name = |number| TopicName::new(&format!("t{number}")).unwrap();
     let numbers = (0..FORMER_NAMES_MAX).chain([0, FORMER_NAMES_MAX]);
-    let names = numbers.map(|number| (name(number), LeaderEpoch::new(4))).collect();
+    let id = |number: usize| TopicId::from_bytes((number as u128 + 1).to_be_bytes());
+    let highest_epoch = LeaderEpoch::new(4);
+    let lost = |number| LostName { name: name(number), topic: id(number), highest_epoch };
+    let names = numbers.map(lost).collect();
     let mut image = Cluster::of(1).image;
     image.replay(&NamesLost { names }.into()).unwrap();
     let epoch_min = |number| image.leader_epoch_min(&name(number), TopicId::NONE).get();
     assert_eq!([0, 1, 2, FORMER_NAMES_MAX].map(epoch_min), [5, 0, 5, 5]);
+    assert_eq!([1, 2].map(|number| image.last_name_of_deleted(id(number))), [None, Some(&name(2))]);
 }
 
 #[test]

@@ -9,13 +9,14 @@ use thalweg_cluster::{
     ClusterRecovered, Configs, ControllerChanged, ControllerResponse, CredentialsChanged,
     DirectoryAssigned, DirectoryRegistered, DrainChanged, Endpoint, Factor, FactorChanged,
     FileMetadataLog, FileMetadataLogOptions, GroupConfigChanged, HeadsChanged, KnownCatalog,
-    LeaderEpochsRaised, MetadataIndex, MetadataLog, MetadataLogError, MetadataVersionRaised, Move,
-    MoveReason, NamesLost, Partition, PartitionChanged, PartitionEpoch, PartitionsAdded,
-    ProducerIdsGranted, ProducerIdsReserved, Proposal, QuotaChanged, Record, RemovedBroker,
-    Replica, ReplicaEnd, RequestId, RequestsAnswered, SaltKeyChosen, SettingEdit, SettingsChanged,
-    Sickness, SicknessChanged, StoreClaim, StoreClaimChanged, StoreProblem, StoreProblemChanged,
-    Term, TopicConfigChanged, TopicCreated, TopicDeleted, TopicMerge, TopicRenamed, TopicsGone,
-    Trashed, VoterId, Voters, VotersChanged, VotersChosen,
+    LeaderEpochsRaised, LostName, MetadataIndex, MetadataLog, MetadataLogError,
+    MetadataVersionRaised, Move, MoveReason, NamesLost, Partition, PartitionChanged,
+    PartitionEpoch, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, Proposal,
+    QuotaChanged, Record, RemovedBroker, Replica, ReplicaEnd, RequestId, RequestsAnswered,
+    SaltKeyChosen, SettingEdit, SettingsChanged, Sickness, SicknessChanged, StoreClaim,
+    StoreClaimChanged, StoreProblem, StoreProblemChanged, Term, TopicConfigChanged, TopicCreated,
+    TopicDeleted, TopicMerge, TopicRenamed, TopicsGone, Trashed, VoterId, Voters, VotersChanged,
+    VotersChosen,
 };
 use thalweg_protocol::access::{
     Acl, Operation, Pattern, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
@@ -423,7 +424,11 @@ pub(crate) fn sharing_kinds() -> Vec<Vec<Record>> {
         name: name(&format!("__trash.deleted.{topic}")),
         trashed: Some(Trashed { name: name("deleted"), deleted, expiry: None, merge: Some(merge) }),
     };
-    let names = vec![(TopicName::new("lost").unwrap(), LeaderEpoch::new(27))];
+    let names = vec![LostName {
+        name: TopicName::new("lost").unwrap(),
+        topic: topic_id(0xb9),
+        highest_epoch: LeaderEpoch::new(27),
+    }];
     let namesake = TopicCreated {
         topic: topic_id(0xb3),
         name: TopicName::new("lost").unwrap(),

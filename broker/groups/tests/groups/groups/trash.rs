@@ -126,6 +126,36 @@ fn group_shows_its_lag_in_a_newer_namesake() {
 }
 
 #[test]
+fn next_coordinator_continues_with_a_namesake() {
+    for is_purged in [false, true] {
+        for is_created_before_load in [false, true] {
+            let (mut tester, topic) = with_group();
+            tester.world.put_into_trash("t");
+            if is_purged {
+                tester.world.purge(topic);
+                tester.world.last_names.insert(topic, "t");
+            }
+            let newer = if is_created_before_load {
+                let newer = tester.world.create("t", 1);
+                // The next coordinator gets no notice of earlier changes.
+                tester.world.take_changes();
+                tester.reload();
+                newer
+            } else {
+                tester.reload();
+                tester.topic("t", 1)
+            };
+            tester.look();
+            assert_eq!(
+                described_topics(&mut tester),
+                [newer],
+                "{is_purged} {is_created_before_load}"
+            );
+        }
+    }
+}
+
+#[test]
 fn group_follows_the_new_name_of_a_restored_topic() {
     let (mut tester, topic) = with_group();
     tester.world.rename("t", "old");

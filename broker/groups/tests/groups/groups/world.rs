@@ -21,6 +21,8 @@ pub struct World {
     /// The ACLs: a user, and a topic that it may describe.
     pub describable: Vec<(&'static str, TopicId)>,
     pub may_be_incomplete: bool,
+    /// The names of deleted topics, which the metadata has from version 8 on.
+    pub last_names: BTreeMap<TopicId, &'static str>,
     deleted: BTreeSet<TopicId>,
     /// The deleted topics that can be restored, each with its former name.
     trash: BTreeMap<TopicId, (String, Topic)>,
@@ -138,6 +140,10 @@ impl Topics for World {
 
     fn was_deleted(&self, id: TopicId) -> bool {
         self.deleted.contains(&id)
+    }
+
+    fn last_name_of_deleted(&self, id: TopicId) -> Option<&str> {
+        self.last_names.get(&id).copied()
     }
 
     fn trashed_name(&self, id: TopicId) -> Option<&str> {
