@@ -8,7 +8,7 @@ use thalweg_base::{Clock, ManualClock};
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, Compression};
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence};
 use thalweg_storage::fs::FileSystem;
-use thalweg_storage::{CheckedBatch, CompactionError, CompactionOptions, CompactionRequest};
+use thalweg_storage::{CheckedBatch, CompactionError, CompactionOptions, CompactionRequest, Head};
 
 use super::node::{NOW, Node, leadership};
 use super::pair;
@@ -158,6 +158,16 @@ fn follower_keeps_its_log_if_the_missing_records_are_due() {
         keep_for(&leader, Some(100_000));
         leader.clock.advance(Duration::from_millis(age_ms));
         assert_eq!(follower.fetch(&leader), HistoryCheck::Matches, "{age_ms}");
+    }
+}
+
+#[test]
+fn tiered_follower_copies_what_the_store_lacks() {
+    for (remote_end, starts_over) in [(2, true), (3, false)] {
+        let (leader, follower) = follower_with_later_start(&[1]);
+        let head = Head { remote_end: Offset::new(remote_end), ..Head::at(Offset::ZERO) };
+        leader.partition.set_head(Some(head));
+        assert_eq!(follower.fetch(&leader) != HistoryCheck::Matches, starts_over, "{remote_end}");
     }
 }
 

@@ -238,9 +238,8 @@ impl Partition {
         if planted(Defect::JoinWithLaterStart) {
             return Ok(false);
         }
-        // The store has what the disks of a tiered partition lack. A damaged leader may need the
-        // follower's other records.
-        if start <= self.reader.local_start() || self.is_tiered() || self.is_damaged() {
+        // A damaged leader may need the follower's other records.
+        if start <= self.reader.local_start() || self.is_damaged() {
             return Ok(false);
         }
         let replica = self.replica.lock().map_err(|_| self.poisoned())?;
@@ -248,6 +247,10 @@ impl Partition {
             return Ok(false);
         }
         drop(replica);
+        if self.is_tiered() {
+            // The disks need no record that is deleted, or in the store.
+            return Ok(self.head().is_none_or(|head| start > head.remote_end.max(head.log_start)));
+        }
         let mut guard = self.lock_log()?;
         Ok(!self.open(&mut guard)?.is_nearly_due(start, self.directory.flusher().stamp()))
     }
