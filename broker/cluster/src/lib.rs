@@ -102,6 +102,7 @@ pub use metadata::cluster_settings::{Balance, ClusterSettings, SettingEdit};
 pub use metadata::delta::Delta;
 pub use metadata::entry_id::{EntryId, LastEntry, MetadataIndex, Term};
 pub use metadata::exported_access::ExportedAccess;
+pub use metadata::former_names::LostName;
 pub use metadata::group_configs::GroupConfigs;
 pub use metadata::image::{
     Broker, ChangedTopic, Configs, Endpoint, Factor, Image, Partition, PartitionEpoch,
@@ -112,7 +113,7 @@ pub use metadata::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     BrokerRemoved, CatalogBegun, CatalogWritten, ClusterCreated, ClusterRecovered,
     ControllerChanged, CredentialsChanged, DEFAULTS_SINCE, DirectoryAssigned, DirectoryRegistered,
-    DrainChanged, FactorChanged, GroupConfigChanged, HeadsChanged, LeaderEpochsRaised, LostName,
+    DrainChanged, FactorChanged, GroupConfigChanged, HeadsChanged, LeaderEpochsRaised,
     METADATA_VERSION, MIRRORS_SINCE, MetadataVersionRaised, NamesLost, OPERATIONS_SINCE,
     OWNERS_SINCE, PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved,
     QUEUES_SINCE, QUORUM_SINCE, QuotaChanged, REGISTRY_SINCE, Record, RequestsAnswered,

@@ -9,11 +9,22 @@ use std::sync::Arc;
 
 use thalweg_protocol::{LeaderEpoch, TopicId, TopicName};
 
-use super::record::LostName;
+use super::field::fields;
 use crate::access::SharedMap;
 
 /// The number of names that are remembered.
 pub(crate) const FORMER_NAMES_MAX: usize = 10_000;
+
+fields! {
+    /// One entry of the former names, as a snapshot stores it.
+    pub struct LostName {
+        pub name: TopicName,
+        /// The last topic that has lost the name.
+        pub topic: TopicId,
+        /// The highest leader epoch of all topics that have lost the name.
+        pub highest_epoch: LeaderEpoch,
+    }
+}
 
 /// The names of topics that were deleted for good or renamed. A topic in the trash keeps its
 /// public name, so it is not listed. Empty below metadata version 8.

@@ -20,6 +20,7 @@ use thalweg_storage::object::PendingMarker;
 
 use super::cluster_settings::SettingEdit;
 use super::field::{Field, fields};
+use super::former_names::LostName;
 use super::image::{
     Configs, Endpoint, Factor, Partition, PartitionEpoch, RemovedBroker, Replica, ReplicaEnd,
 };
@@ -343,14 +344,6 @@ fields! {
     pub struct NamesLost {
         /// The oldest first.
         pub names: Vec<LostName>,
-    }
-
-    pub struct LostName {
-        pub name: TopicName,
-        /// The last topic that has lost the name.
-        pub topic: TopicId,
-        /// The highest leader epoch of all topics that have lost the name.
-        pub highest_epoch: LeaderEpoch,
     }
 
     /// Responses to requests that changed the metadata. A repeated request gets the same response,

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, TopicId, TopicPartition};
 
 use super::entry_id::{MetadataIndex, Term};
+use super::former_names::LostName;
 use super::image::{Broker, Configs, Image, Partition, RemovedBroker, Topic};
 use super::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     ClusterCreated, ClusterRecovered, DirectoryAssigned, DirectoryRegistered, DrainChanged,
-    HeadsChanged, LostName, METADATA_VERSION, PartitionChanged, PartitionsAdded,
-    ProducerIdsGranted, ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE, SHARING_SINCE,
-    TopicConfigChanged, TopicCreated, TopicRenamed,
+    HeadsChanged, METADATA_VERSION, PartitionChanged, PartitionsAdded, ProducerIdsGranted,
+    ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE, SHARING_SINCE, TopicConfigChanged,
+    TopicCreated, TopicRenamed,
 };
 use super::replay_error::ReplayError;
 use super::request_id::AnsweredRequest;

@@ -11,8 +11,8 @@ use crate::check::{Contact, check};
 use crate::controller::{
     Deletion, MergeChange, RestoreOrder, TopicChange, TopicSelector, plan_new_cluster, recover,
 };
-use crate::metadata::former_names::FORMER_NAMES_MAX;
-use crate::metadata::record::{LostName, NamesLost, UPKEEP_SINCE, WITNESSES_SINCE};
+use crate::metadata::former_names::{FORMER_NAMES_MAX, LostName};
+use crate::metadata::record::{NamesLost, UPKEEP_SINCE, WITNESSES_SINCE};
 use crate::metadata::trashed::Trashed;
 use crate::purging::{Purge, PurgeFacts, PurgeReason, TrashOnDisk, due_purges};
 use crate::usage::DiskUsage;
