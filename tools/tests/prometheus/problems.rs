@@ -24,6 +24,10 @@ const WITHOUT_ALERT: &[(&str, &[ProblemKind])] = &[
     ("found once, in the segments of earlier releases", &[ProblemKind::ReplicasDiffer]),
     ("harmless, and ends by itself", &[ProblemKind::ExpiryDelayed]),
     ("a choice of the operator", &[ProblemKind::SingleReplica]),
+    (
+        "intended by every test suite that creates its topics again",
+        &[ProblemKind::TopicCreatedAgain],
+    ),
 ];
 
 /// The alerts that have no entry, by reason.

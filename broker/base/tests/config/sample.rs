@@ -115,6 +115,7 @@ fn uncommented_sample_equals_the_defaults() {
             "release",
             "memory_limit",
             "is_temporary",
+            "stays_alone",
         ];
         let of_listeners =
             ["address", "advertised", "protocol", "host", "port", "security", "logins"];
