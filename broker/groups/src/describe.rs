@@ -1,6 +1,6 @@
 //! Descriptions and figures of groups.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -109,7 +109,7 @@ impl GroupTable {
                 rebalances: group.figures.rebalances,
                 stall: group.figures.stall(context.now),
                 commits: group.figures.commits,
-                readers: group.readers(context.wall),
+                readers: group.readers(context.wall, context.topics),
                 finish_time: group.figures.finish_time,
                 offsets: read.iter().map(committed).collect(),
                 queue: group.is_queue().then(progress),
@@ -158,7 +158,7 @@ impl Groups {
             rebalances: group.figures.rebalances,
             stall_ms: u64::try_from(stall_ms).unwrap_or(u64::MAX),
             commits_per_minute,
-            readers: group.readers(context.wall),
+            readers: group.readers(context.wall, context.topics),
             finish_time: group.figures.finish_time,
             missing_topics,
             progress: None,
@@ -168,9 +168,16 @@ impl Groups {
 }
 
 impl Group {
-    fn readers(&self, wall: TimestampMs) -> GroupReaders {
+    fn readers(&self, wall: TimestampMs, topics: &dyn Topics) -> GroupReaders {
+        let members = self.member_ids();
+        let mut owners = BTreeMap::new();
+        if members.len() > 1 && !self.is_queue() {
+            owners.extend(self.classic_owners(topics));
+            owners.extend(self.owners.iter().map(|(id, owner)| (*id, Name::clone(&owner.member))));
+        }
         GroupReaders {
-            members: self.member_ids(),
+            members,
+            owners,
             epoch: self.epoch(),
             direct_time: self.direct_time(wall),
             unused_since: self.unused_since(wall),

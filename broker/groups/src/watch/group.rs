@@ -34,9 +34,8 @@ pub struct GroupWatch {
     partitions: HashMap<TopicPartition, PartitionWatch>,
     trend: LagTrend,
     period_began: Option<Monotonic>,
-    /// The last progress in a partition with a backlog. A reader works through its partitions in
-    /// turn, so the others have not been stalled until then.
-    busy_until: Monotonic,
+    /// Whether no log had a record at the last observation of the group's partitions.
+    are_logs_empty: bool,
     last_observed: Monotonic,
     was_direct: bool,
     /// The last time with partitions, but without any offset.
@@ -58,6 +57,9 @@ impl GroupWatch {
     pub fn observe(&mut self, seen: &GroupObservation<'_>) {
         let had_members = self.members.observe(seen.readers, seen.now);
         let has_progressed = self.observe_partitions(seen);
+        if !seen.partitions.is_empty() {
+            self.are_logs_empty = seen.partitions.iter().all(ObservedPartition::has_empty_log);
+        }
         let waiting_since = self.partitions.values().filter_map(|it| it.waiting_since).min();
         if seen.has_offsets() {
             self.uncommitted_until = None;
@@ -89,24 +91,32 @@ impl GroupWatch {
         let is_joining =
             !seen.readers.members.is_empty() && self.members.has_changed_since(self.last_observed);
         let mut has_progressed = false;
-        let mut is_busy = false;
+        let owner_of = |partition: &TopicPartition| seen.readers.owners.get(partition);
+        let mut busy_owners = HashSet::new();
         for partition in seen.partitions {
             let entry = self.partitions.entry(partition.partition);
             let watch = entry.or_insert_with(|| PartitionWatch::new(partition));
             has_progressed |= watch.has_progressed(partition);
-            is_busy |= watch.works_on_backlog(partition, backlog_step, seen.now);
+            if watch.works_on_backlog(partition, backlog_step, seen.now) {
+                busy_owners.insert(owner_of(&partition.partition));
+            }
             // The commits around a rebalance or a restart show no habit.
             let since = watch.waiting_since.unwrap_or(seen.now);
             if has_reader && !self.members.has_changed_since(since.min(self.last_observed)) {
-                watch.learn(partition, seen.now.since(since.max(self.busy_until)), is_direct);
+                watch.learn(partition, seen.now.since(since.max(watch.busy_until)), is_direct);
             }
             if is_joining {
                 watch.count_from_end();
             }
             watch.observe(partition, seen);
         }
-        if is_busy {
-            self.busy_until = seen.now;
+        if !busy_owners.is_empty() {
+            for (partition, watch) in &mut self.partitions {
+                let owner = owner_of(partition);
+                if owner.is_none() || busy_owners.contains(&owner) {
+                    watch.busy_until = seen.now;
+                }
+            }
         }
         if self.partitions.len() > seen.partitions.len() {
             let read: HashSet<_> = seen.partitions.iter().map(|it| it.partition).collect();
@@ -156,10 +166,10 @@ impl GroupWatch {
         CommitLimits { interval, delay, stall }
     }
 
-    /// The members of a group that only coordinates have nothing to commit.
+    /// Members have nothing to commit if their group only coordinates, or if its logs are empty.
     fn restarts(&self) -> Option<MemberRestarts> {
         let has_partitions = self.uncommitted_until.is_some() || !self.partitions.is_empty();
-        self.members.restarts().filter(|_| has_partitions)
+        self.members.restarts().filter(|_| has_partitions && !self.are_logs_empty)
     }
 
     fn is_read(&self, seen: &GroupObservation<'_>, limits: CommitLimits) -> bool {
@@ -173,7 +183,7 @@ impl GroupWatch {
         if self.restarts().is_some() {
             return Some(now.since(watch.waiting_since.unwrap_or(now)));
         }
-        let free_since = self.runs.running_since()?.max(self.busy_until);
+        let free_since = self.runs.running_since()?.max(watch.busy_until);
         Some(now.since(watch.waiting_since.unwrap_or(now).max(free_since)))
     }
 
@@ -254,4 +264,80 @@ impl GroupWatch {
 
 fn ms(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_base::GroupPosition;
+    use thalweg_protocol::{GroupEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
+
+    use super::*;
+    use crate::watch::GroupReaders;
+
+    fn partition(index: i32) -> TopicPartition {
+        TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(index))
+    }
+
+    fn observed(index: i32, committed: i64, end: i64) -> ObservedPartition {
+        let high_watermark = Offset::new(end);
+        let position = GroupPosition {
+            committed: Offset::new(committed),
+            log_start: Offset::ZERO,
+            high_watermark,
+            lag_records: end - committed.max(0),
+            last_stable: high_watermark,
+            stable_records_end: high_watermark,
+        };
+        ObservedPartition {
+            partition: partition(index),
+            committed: Offset::new(committed),
+            // A commit every five seconds takes five records.
+            commit_time: TimestampMs::new(committed * 1_000),
+            position: Some(position),
+            next_time: None,
+            ready: None,
+        }
+    }
+
+    /// Observes a group every five seconds for five minutes, and returns the last report.
+    fn report_after(
+        state_at: impl Fn(u32) -> (GroupReaders, Vec<ObservedPartition>),
+    ) -> DescribedProgress {
+        let mut watch = GroupWatch::default();
+        let reports = (0..300).step_by(5).map(|second| {
+            let (readers, partitions) = state_at(second);
+            let now = Monotonic::from_ms(u64::from(second) * 1_000);
+            let wall = TimestampMs::new(i64::from(second) * 1_000);
+            let seen = GroupObservation { now, wall, readers: &readers, partitions: &partitions };
+            watch.observe(&seen);
+            watch.report(&seen)
+        });
+        reports.collect::<Vec<_>>().pop().unwrap()
+    }
+
+    #[test]
+    fn backlog_excuses_only_the_partitions_of_its_owner() {
+        for (second_owner, is_stuck) in [("a", false), ("b", true)] {
+            let owners = [(partition(0), "a".into()), (partition(1), second_owner.into())];
+            let members = vec!["a".into(), "b".into()];
+            let readers = GroupReaders { members, owners: owners.into(), ..GroupReaders::NONE };
+            let report = report_after(|second| {
+                (readers.clone(), vec![observed(0, second.into(), 5_000), observed(1, 4, 10)])
+            });
+            assert_eq!(report.partitions[1].stuck_ms.is_some(), is_stuck, "{second_owner}");
+        }
+    }
+
+    #[test]
+    fn restarts_on_empty_logs_are_no_fault() {
+        for (end, is_restarting) in [(100, true), (0, false)] {
+            let report = report_after(|second| {
+                let start = second / 30;
+                let members = vec![start.to_string().into()];
+                let epoch = GroupEpoch::new(start.cast_signed() + 1);
+                (GroupReaders { members, epoch, ..GroupReaders::NONE }, vec![observed(0, -1, end)])
+            });
+            assert_eq!(report.restarts > 0, is_restarting, "{end}");
+        }
+    }
 }

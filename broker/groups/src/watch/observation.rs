@@ -1,5 +1,6 @@
 //! The state of a group and of its logs at one moment.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,8 @@ use thalweg_protocol::{GroupEpoch, Offset, TimestampMs, TopicPartition};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupReaders {
     pub members: Vec<Arc<str>>,
+    /// The member that owns each partition. May be empty unless the group has several members.
+    pub owners: BTreeMap<TopicPartition, Arc<str>>,
     /// Also shows a member that has come and gone between two observations.
     pub epoch: GroupEpoch,
     /// The last commit, delivery or acknowledgement of a direct reader, if no member has been there
@@ -23,6 +26,7 @@ impl GroupReaders {
     /// The readers of a group that does not exist.
     pub const NONE: Self = Self {
         members: Vec::new(),
+        owners: BTreeMap::new(),
         epoch: GroupEpoch::new(0),
         direct_time: None,
         unused_since: None,
@@ -75,6 +79,10 @@ impl ObservedPartition {
     /// A queue always knows where it continues.
     pub(super) fn has_offset(&self) -> bool {
         self.ready.is_some() || self.committed >= Offset::ZERO
+    }
+
+    pub(super) fn has_empty_log(&self) -> bool {
+        self.position.is_some_and(|position| position.high_watermark == position.log_start)
     }
 
     /// The offset after the last record that a reader can get.

@@ -30,6 +30,9 @@ pub(super) struct PartitionWatch {
     counted_from: Option<Offset>,
     /// The start of the time with readable records, and without progress.
     pub(super) waiting_since: Option<Monotonic>,
+    /// The owner's last progress in any partition with a backlog. A reader works through its
+    /// partitions in turn, so this partition has not been stalled until then.
+    pub(super) busy_until: Monotonic,
     mark: Option<EndMark>,
     /// The time that the group needed for the last mark; `None` until it has reached a mark.
     last_delay: Option<Duration>,
@@ -48,6 +51,7 @@ impl PartitionWatch {
             commit_time: seen.commit_time,
             counted_from: seen.end(),
             waiting_since: None,
+            busy_until: Monotonic::ZERO,
             mark: None,
             last_delay: None,
             earlier_ends: [None; 2],

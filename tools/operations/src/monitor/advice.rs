@@ -39,7 +39,10 @@ fn fixed_advice(group: &Group, status: Status) -> Option<&'static str> {
             "Its members own no partition. They are still joining, or their subscription matches no topic."
         }
         Status::UnknownTopic => TOPICS_REMEDY,
-        Status::Restarting => RESTARTS_REMEDY,
+        Status::Restarting => {
+            "If you restart them because they get no records, they may begin at the end: see `auto.offset.reset`. Otherwise \
+             look in their logs for a record that makes them crash, or for work that outlasts `max.poll.interval.ms`."
+        }
         Status::Coordinating => {
             "Its members share work through it, so it has no offsets and no lag."
         }

@@ -176,7 +176,14 @@ impl ShardModel {
     fn readers(&self) -> GroupReaders {
         let is_empty = self.members.is_empty();
         let direct_ms = self.active_ms.filter(|_| is_empty && self.active_ms > self.empty_since_ms);
+        let owners = self.members.iter().flat_map(|(member, owned)| {
+            let partitions = owned
+                .iter()
+                .filter_map(|number| Some(TopicPartition::new(self.topic?, index(*number))));
+            partitions.map(|partition| (partition, member.to_string().into()))
+        });
         GroupReaders {
+            owners: owners.filter(|_| !self.is_queue()).collect(),
             members: self.members.iter().map(|(number, _)| number.to_string().into()).collect(),
             epoch: GroupEpoch::new(if self.exists() { self.epoch } else { 0 }),
             direct_time: direct_ms.map(wall),
