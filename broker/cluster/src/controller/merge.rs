@@ -10,9 +10,9 @@
 //! The client finishes a merge once it has verified the copy during one hold. So `Finish` names
 //! that hold, and is refused if writes were possible since. A restore or a purge ends a merge, too.
 
-use thalweg_protocol::{LeaderEpoch, TopicId};
+use thalweg_protocol::TopicId;
 
-use super::partition_draft::PartitionDraft;
+use super::partition_draft::raise_leader_epochs;
 use super::plan::Plan;
 use super::topics::find_deletable;
 use super::trash::{RestoreOrder, restore};
@@ -126,7 +126,7 @@ impl<'a> MergedTopics<'a> {
         let first_epoch =
             self.deleted.highest_leader_epoch().max(self.newer.highest_leader_epoch()).next();
         let merge = TopicMerge { newer: self.newer.id, first_epoch, hold: None };
-        Ok([mark(self.deleted, merge), begin_epoch(self.deleted, first_epoch)].concat())
+        Ok([mark(self.deleted, merge), raise_leader_epochs(self.deleted, first_epoch)].concat())
     }
 
     fn finish(&self) -> Result<Vec<Record>, Refusal> {
@@ -143,14 +143,4 @@ fn mark(topic: &Topic, merge: TopicMerge) -> Vec<Record> {
     let trashed =
         topic.trashed.clone().map(|old| Trashed { expiry: None, merge: Some(merge), ..old });
     vec![TopicRenamed { topic: topic.id, name: topic.name.clone(), trashed }.into()]
-}
-
-fn begin_epoch(topic: &Topic, epoch: LeaderEpoch) -> Vec<Record> {
-    let mut records = Vec::new();
-    for partition in &topic.partitions {
-        let mut draft = PartitionDraft::new(topic, partition);
-        draft.skip_to_epoch(epoch);
-        records.extend(draft.finish());
-    }
-    records
 }

@@ -11,7 +11,7 @@ use thalweg_protocol::mirror::{
 };
 use thalweg_protocol::{LeaderEpoch, TopicName};
 
-use super::partition_draft::PartitionDraft;
+use super::partition_draft::raise_leader_epochs;
 use super::{Refusal, Rules, TopicChange};
 use crate::metadata::image::{Configs, Image, Topic};
 use crate::metadata::record::{MIRRORS_SINCE, Record, TopicConfigChanged};
@@ -95,11 +95,7 @@ pub(crate) fn promote(
     let retention = retention.into_iter().map(|(key, value)| (key, Some(value)));
     let changes = retention.chain(changes).collect();
     let mut records = vec![TopicConfigChanged { topic: topic.id, changes }.into()];
-    for partition in &topic.partitions {
-        let mut draft = PartitionDraft::new(topic, partition);
-        draft.skip_to_epoch(end_epoch);
-        records.extend(draft.finish());
-    }
+    records.extend(raise_leader_epochs(topic, end_epoch));
     Ok((records, end_epoch))
 }
 

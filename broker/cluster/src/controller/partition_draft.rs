@@ -313,7 +313,7 @@ impl<'a> PartitionDraft<'a> {
     }
 
     /// Like [`begin_epoch`](Self::begin_epoch), with a higher epoch that several partitions share.
-    pub(super) fn skip_to_epoch(&mut self, epoch: LeaderEpoch) {
+    fn skip_to_epoch(&mut self, epoch: LeaderEpoch) {
         self.new.leader_epoch = epoch.max(self.old.leader_epoch.next());
     }
 
@@ -363,4 +363,15 @@ impl<'a> PartitionDraft<'a> {
     fn forget_end(&mut self, broker: BrokerId) {
         self.new.unclean_ends.retain(|end| end.broker != broker);
     }
+}
+
+/// Starts `epoch` in each partition of the topic whose leader epoch is lower.
+pub(super) fn raise_leader_epochs(topic: &Topic, epoch: LeaderEpoch) -> Vec<Record> {
+    let mut records = Vec::new();
+    for partition in topic.partitions.iter().filter(|it| it.leader_epoch < epoch) {
+        let mut draft = PartitionDraft::new(topic, partition);
+        draft.skip_to_epoch(epoch);
+        records.extend(draft.finish());
+    }
+    records
 }

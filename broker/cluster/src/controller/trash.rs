@@ -11,7 +11,7 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::mirror::MIRROR_FIRST_EPOCH;
 use thalweg_protocol::{LeaderEpoch, TimestampMs, TopicId};
 
-use super::partition_draft::PartitionDraft;
+use super::partition_draft::raise_leader_epochs;
 use super::plan::Plan;
 use super::topics::{check_new_name, find_deletable};
 use super::{Refusal, Rules, TopicSelector, registry_topic};
@@ -114,11 +114,7 @@ fn rename(
     registry_topic::check(image, &name, topic.partitions.len(), &topic.configs)?;
     let epoch = image.leader_epoch_min(&name, topic.id).max(epoch_min);
     let mut records = vec![TopicRenamed { topic: topic.id, name, trashed: None }.into()];
-    for partition in topic.partitions.iter().filter(|it| it.leader_epoch < epoch) {
-        let mut draft = PartitionDraft::new(topic, partition);
-        draft.skip_to_epoch(epoch);
-        records.extend(draft.finish());
-    }
+    records.extend(raise_leader_epochs(topic, epoch));
     plan.add(records)?;
     Ok(epoch)
 }
