@@ -8,8 +8,8 @@ use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::LeaderEpoch;
 
 use crate::error::GroupError;
-use crate::queue::{QueueStart, Save};
-use crate::record::{Name, Record};
+use crate::queue::QueueStart;
+use crate::record::Name;
 use crate::request::{Commit, CommittedOffset, CopiedItem, CopyOffsets, Each};
 use crate::rules::CopiedOffsets;
 
@@ -95,20 +95,13 @@ impl CopiedOffsets<'_> {
             self.groups.queues(self.context).begin_topic(name, at);
         }
         let commit_time = self.groups.later_commit_time(name, at, self.context.wall);
-        let save = item.save.as_ref().filter(|_| is_queue);
-        if let Some(save) = save {
-            // The first save of a leader follows this id, so two copies must differ in it.
-            let save = Save { id: commit_time.get().cast_unsigned(), ..save.clone() };
-            self.groups.write(Record::Save(Name::clone(name), at, 0, Some(save)));
-        } else {
-            self.groups.forget_saves(name, at);
-        }
         let offset = CommittedOffset {
-            offset: save.map_or(item.offset, |save| save.start),
+            offset: item.offset,
             leader_epoch: LeaderEpoch::COPIED,
             metadata: item.metadata.clone(),
             commit_time,
         };
-        self.groups.write_offset(name, at, offset, self.context);
+        let save = item.save.as_ref().filter(|_| is_queue);
+        self.groups.replace_position(name, at, offset, save, self.context);
     }
 }

@@ -10,8 +10,7 @@ use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartit
 
 use crate::error::GroupError;
 use crate::group::Group;
-use crate::queue::Save;
-use crate::record::{Name, Record};
+use crate::record::Name;
 use crate::request::{CommittedOffset, GroupInMerge, MergeGroup, StoredPosition};
 use crate::rules::MergedTopics;
 
@@ -71,21 +70,14 @@ impl MergedTopics<'_> {
         is_queue: bool,
     ) {
         let commit_time = self.groups.later_commit_time(name, partition, self.context.wall);
-        let save = position.saves.first().filter(|_| is_queue);
-        if let Some(save) = save {
-            // The first save of a leader follows this id, so two positions must differ in it.
-            let save = Save { id: commit_time.get().cast_unsigned(), ..save.clone() };
-            self.groups.write(Record::Save(Arc::clone(name), partition, 0, Some(save)));
-        } else {
-            self.groups.forget_saves(name, partition);
-        }
         let offset = CommittedOffset {
-            offset: save.map_or(position.offset, |save| save.start),
+            offset: position.offset,
             leader_epoch: LeaderEpoch::UNCHECKED,
             metadata: position.metadata.clone(),
             commit_time,
         };
-        self.groups.write_offset(name, partition, offset, self.context);
+        let save = position.saves.first().filter(|_| is_queue);
+        self.groups.replace_position(name, partition, offset, save, self.context);
     }
 
     fn describe(&self, name: &Name, merge: &MergeGroup) -> GroupInMerge {

@@ -21,6 +21,7 @@ use crate::options::{GroupContext, GroupOptions};
 use crate::pattern::Patterns;
 use crate::pending::PendingRequests;
 use crate::pending_offsets::{PendingOffset, PendingOffsets};
+use crate::queue::Save;
 use crate::record::{Name, Record};
 use crate::request::CommittedOffset;
 use crate::shares::{Creators, ShareKind};
@@ -226,6 +227,27 @@ impl Groups {
     ) -> TimestampMs {
         let old = self.table.get(name).and_then(|group| group.offsets.get(&at));
         old.map_or(wall, |old| old.commit_time.plus(1).max(wall))
+    }
+
+    /// Replaces the committed offset and the saves of a partition. The start of `save` takes the
+    /// place of the offset. The commit time must be a [later one](Self::later_commit_time).
+    pub(crate) fn replace_position(
+        &mut self,
+        name: &Name,
+        at: TopicPartition,
+        mut committed: CommittedOffset,
+        save: Option<&Save>,
+        context: &GroupContext<'_>,
+    ) {
+        if let Some(save) = save {
+            committed.offset = save.start;
+            // The first save of a leader follows this id, so two positions must differ in it.
+            let save = Save { id: committed.commit_time.get().cast_unsigned(), ..save.clone() };
+            self.write(Record::Save(Arc::clone(name), at, 0, Some(save)));
+        } else {
+            self.forget_saves(name, at);
+        }
+        self.write_offset(name, at, committed, context);
     }
 
     pub(crate) fn write_offset(
