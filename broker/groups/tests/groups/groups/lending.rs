@@ -4,9 +4,9 @@ use thalweg_base::{QueueProgress, QueueSummary, SUMMARY_MARK};
 use thalweg_groups::{Answer, Basis, Heartbeat, QueueStep, Request, Role, Save, StepOutcome};
 use thalweg_protocol::codec::Writer;
 use thalweg_protocol::native::Wire;
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicId};
+use thalweg_protocol::{Offset, TimestampMs, TopicId};
 
-use super::queues::{call, create_queue, open};
+use super::queues::{call, create_queue, next_save, open};
 use super::rules::{Tester, heartbeat, join};
 use super::world::at;
 
@@ -48,16 +48,9 @@ impl Workers {
         summary.encode(&mut writer);
         self.saves += 1;
         let save = Save {
-            id: self.saves,
-            follows: open(&mut self.tester, partition).unwrap(),
-            leader_epoch: LeaderEpoch::FIRST,
-            slot: 0,
-            start: Offset::new(5),
-            end_epoch: LeaderEpoch::FIRST,
-            epochs: Vec::new(),
-            lock_ms: 0,
             progress: QueueProgress { available, ..QueueProgress::at(Offset::new(100)) },
             entries: [&SUMMARY_MARK[..], &writer.finish().concat()].concat().into(),
+            ..next_save(&mut self.tester, partition, self.saves)
         };
         self.tester.ask(call(partition, QueueStep::Save { save })).unwrap();
     }

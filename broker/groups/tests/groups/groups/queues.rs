@@ -33,6 +33,22 @@ pub const EVENTS: [Event; 5] = [
     }),
 ];
 
+/// Opens the partition, and returns a snapshot without entries at offset 5 that follows its state.
+pub fn next_save(tester: &mut Tester, partition: TopicPartition, id: u64) -> Save {
+    Save {
+        id,
+        follows: open(tester, partition).unwrap(),
+        leader_epoch: LeaderEpoch::FIRST,
+        slot: 0,
+        start: Offset::new(5),
+        end_epoch: LeaderEpoch::FIRST,
+        epochs: Vec::new(),
+        lock_ms: 0,
+        progress: QueueProgress::at(Offset::new(5)),
+        entries: Bytes::new(),
+    }
+}
+
 /// Creates the topic `t` with one partition, and the queue `g` at its offset 5.
 pub fn create_queue(tester: &mut Tester) -> TopicId {
     let topic = tester.topic("t", 1);
@@ -143,18 +159,7 @@ fn saves_of_all_shards_share_their_memory() {
     let partition = at(create_queue(&mut tester), 0);
     let cases = [(0, 0, false), (1_000, 0, true), (0, 1_000, true), (100, 100, false)];
     for (id, (bytes, save_bytes_elsewhere, is_full)) in (0..).zip(cases) {
-        let save = Save {
-            id,
-            follows: open(&mut tester, partition).unwrap(),
-            leader_epoch: LeaderEpoch::FIRST,
-            slot: 0,
-            start: Offset::new(5),
-            end_epoch: LeaderEpoch::FIRST,
-            epochs: Vec::new(),
-            lock_ms: 0,
-            progress: QueueProgress::at(Offset::new(5)),
-            entries: Bytes::from(vec![0; bytes]),
-        };
+        let save = Save { entries: vec![0; bytes].into(), ..next_save(&mut tester, partition, id) };
         let requests = vec![call(partition, QueueStep::Save { save })];
         let mut round = with_context(&tester.world, tester.now, |context| {
             tester.state.round(requests, &GroupContext { save_bytes_elsewhere, ..*context })

@@ -1,11 +1,9 @@
 //! A topic in the trash keeps its offsets and saves until its purge, whatever happens to its name.
 
-use bytes::Bytes;
-use thalweg_base::QueueProgress;
-use thalweg_groups::{Answer, Basis, QueueStep, Record, Request, Save};
-use thalweg_protocol::{LeaderEpoch, Offset, TopicId};
+use thalweg_groups::{Answer, Basis, QueueStep, Record, Request};
+use thalweg_protocol::{Offset, TopicId};
 
-use super::queues::{EVENTS, Event, call, create_queue, open};
+use super::queues::{EVENTS, Event, call, create_queue, next_save, open};
 use super::rules::{Tester, heartbeat, join, owns, target};
 use super::world::at;
 
@@ -35,18 +33,7 @@ fn with_group() -> (Tester, TopicId) {
 fn with_queue() -> (Tester, TopicId) {
     let mut tester = Tester::new();
     let topic = create_queue(&mut tester);
-    let save = Save {
-        id: 7,
-        follows: open(&mut tester, at(topic, 0)).unwrap(),
-        leader_epoch: LeaderEpoch::FIRST,
-        slot: 0,
-        start: Offset::new(5),
-        end_epoch: LeaderEpoch::FIRST,
-        epochs: Vec::new(),
-        lock_ms: 0,
-        progress: QueueProgress::at(Offset::new(5)),
-        entries: Bytes::new(),
-    };
+    let save = next_save(&mut tester, at(topic, 0), 7);
     tester.ask(call(at(topic, 0), QueueStep::Save { save })).unwrap();
     (tester, topic)
 }
