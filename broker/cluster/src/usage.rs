@@ -102,10 +102,15 @@ impl DiskUsage {
         self.capacity() == 0 || u128::from(bytes) * 100 > allowed
     }
 
+    /// This share of the capacity, in bytes.
+    pub fn share(&self, percent: u8) -> u64 {
+        let bytes = u128::from(self.capacity()) * u128::from(percent) / 100;
+        u64::try_from(bytes).unwrap_or(u64::MAX)
+    }
+
     /// The bytes that the logs can gain without filling more than this share of the capacity.
     pub fn room_below(&self, percent: u8) -> u64 {
-        let allowed = u128::from(self.capacity()) * u128::from(percent) / 100;
-        u64::try_from(allowed).unwrap_or(u64::MAX).saturating_sub(self.log_bytes)
+        self.share(percent).saturating_sub(self.log_bytes)
     }
 
     /// Whether the balancer moves replicas away from this directory.

@@ -24,6 +24,8 @@ pub struct DiskContent {
     pub full_in: Option<Duration>,
     /// The size of its journal.
     pub journal_bytes: u64,
+    /// The space that holds no file, but that the file system does not make available.
+    pub reserved_bytes: u64,
     /// Whether it is being [drained](Admin::drain_disk), or is empty after a drain.
     pub is_draining: bool,
     /// Its topics, in no order. The topics that the user may not describe share one entry.
@@ -75,6 +77,7 @@ fn content(disk: DescribedDisk) -> DiskContent {
         free_bytes_min: disk.free_bytes_min,
         full_in: disk.full_in_ms.map(Duration::from_millis),
         journal_bytes: disk.journal_bytes,
+        reserved_bytes: disk.reserved_bytes,
         is_draining: disk.is_draining,
         topics: disk.topics.into_iter().map(space).collect(),
     }

@@ -26,6 +26,8 @@ message! {
         pub full_in_ms: Option<u64>,
         /// The size of its journal, in bytes.
         pub journal_bytes: u64,
+        /// The bytes that hold no file, but that the file system does not make available.
+        pub reserved_bytes: u64,
         /// Whether its replicas leave it, or have left it, for the removal of its disk.
         pub is_draining: bool,
         /// The topics with an open log in it, in no order. The topics that the caller may not

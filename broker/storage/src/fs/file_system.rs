@@ -22,6 +22,8 @@ pub struct Space {
     pub total: u64,
     /// The space available to this process.
     pub free: u64,
+    /// The space that holds no file, but that the file system does not make available.
+    pub reserved: u64,
     /// The number of files and folders that can still be created; `None` if the file system does
     /// not count them.
     pub free_inodes: Option<u64>,

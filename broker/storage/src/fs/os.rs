@@ -99,11 +99,12 @@ impl FileSystem for OsFileSystem {
     fn space(&self, path: &Path) -> io::Result<Space> {
         let found = statvfs(path)?;
         if let Some((total, free)) = staged::disk_space(path) {
-            return Ok(Space { total, free, free_inodes: None });
+            return Ok(Space { total, free, reserved: 0, free_inodes: None });
         }
         Ok(Space {
             total: found.f_blocks.saturating_mul(found.f_frsize),
             free: found.f_bavail.saturating_mul(found.f_frsize),
+            reserved: found.f_bfree.saturating_sub(found.f_bavail).saturating_mul(found.f_frsize),
             free_inodes: (found.f_files > 0).then_some(found.f_favail),
         })
     }

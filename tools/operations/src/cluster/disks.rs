@@ -1,5 +1,5 @@
-//! Tells what fills each disk. The parts of a disk are its topics, its journal and all other
-//! files; together they are its used space.
+//! Tells what fills each disk. The parts of a disk are its topics, its journal, its reserved
+//! blocks and all other files; together they are its used space.
 
 use std::cmp::Reverse;
 
@@ -53,7 +53,7 @@ pub struct ShownDisk {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct DiskPart {
     pub kind: DiskPartKind,
-    /// Null for `hidden`, `journal` and `other`.
+    /// Null for `hidden`, `journal`, `reserved` and `other`.
     pub topic: Option<String>,
     /// The space that it takes. For topics, that includes preallocated blocks, and an estimate for
     /// folders and small files.
@@ -89,6 +89,8 @@ pub enum DiskPartKind {
     /// All topics that the user may not describe.
     Hidden,
     Journal,
+    /// Blocks that hold no file, but that the file system does not make available.
+    Reserved,
     /// Indexes, metadata, stray folders, and the files of other programs.
     #[default]
     Other,
@@ -168,7 +170,9 @@ impl ShownDisk {
         let content = content.filter(|_| directory.state != "offline");
         let parts = content.map(|content| {
             let topics = content.topics.iter().map(DiskPart::of).collect();
-            all_parts(topics, content.journal_bytes, used_bytes, order)
+            let journal = DiskPart::without_topic(DiskPartKind::Journal, content.journal_bytes);
+            let reserved = DiskPart::without_topic(DiskPartKind::Reserved, content.reserved_bytes);
+            all_parts(topics, [journal, reserved], used_bytes, order)
         });
         Self {
             broker: broker.id.get(),
@@ -238,11 +242,12 @@ impl ShownDisk {
     }
 
     /// Names the largest parts, for a message. A part with less than a tenth of the largest topic
-    /// is not to blame, and is left out.
+    /// is not to blame, and is left out. So are reserved blocks, which no deletion frees.
     pub(crate) fn describe_largest(&self) -> Option<String> {
         let of_topics = self.parts.iter().filter(|part| part.replicas > 0);
         let bytes_min = of_topics.map(|part| part.disk_bytes).max().unwrap_or(0) / 10;
         let mut parts: Vec<_> = self.parts.iter().filter(|it| it.disk_bytes > bytes_min).collect();
+        parts.retain(|part| part.kind != DiskPartKind::Reserved);
         sort_by_key(&mut parts, |part| Reverse(part.disk_bytes));
         let named: Vec<_> = parts.into_iter().take(NAMED_MAX).map(DiskPart::describe).collect();
         (!named.is_empty()).then(|| format!("{} holds {}", self.path, named.join(", ")))
@@ -252,7 +257,7 @@ impl ShownDisk {
 /// Orders the topics, with the hidden ones last, and adds the rest of the used space.
 fn all_parts(
     mut parts: Vec<DiskPart>,
-    journal_bytes: u64,
+    overhead: [DiskPart; 2],
     used_bytes: u64,
     order: DiskOrder,
 ) -> Vec<DiskPart> {
@@ -261,14 +266,17 @@ fn all_parts(
         let growth = if order == DiskOrder::Growth { part.fastest_growth() } else { 0 };
         (part.topic.is_none(), Reverse(growth), Reverse(part.disk_bytes))
     });
-    let files = |kind, disk_bytes| DiskPart { kind, disk_bytes, ..DiskPart::default() };
-    parts.extend((journal_bytes > 0).then(|| files(DiskPartKind::Journal, journal_bytes)));
+    parts.extend(overhead.into_iter().filter(|part| part.disk_bytes > 0));
     let known_bytes = parts.iter().map(|part| part.disk_bytes).fold(0, u64::saturating_add);
-    parts.push(files(DiskPartKind::Other, used_bytes.saturating_sub(known_bytes)));
+    parts.push(DiskPart::without_topic(DiskPartKind::Other, used_bytes.saturating_sub(known_bytes)));
     parts
 }
 
 impl DiskPart {
+    fn without_topic(kind: DiskPartKind, disk_bytes: u64) -> Self {
+        Self { kind, disk_bytes, ..Self::default() }
+    }
+
     fn of(topic: &TopicSpace) -> Self {
         let kind = match topic {
             TopicSpace { name: None, .. } => DiskPartKind::Hidden,
@@ -321,6 +329,7 @@ impl DiskPart {
             (None, DiskPartKind::Trash) => format!("{more} more topics in the trash"),
             (None, DiskPartKind::Hidden) => "topics that you may not describe".to_owned(),
             (None, DiskPartKind::Journal) => "the journal".to_owned(),
+            (None, DiskPartKind::Reserved) => "reserved by the file system".to_owned(),
             (None, DiskPartKind::Other) => "other files".to_owned(),
         }
     }

@@ -49,6 +49,7 @@ fn describe(services: &Services, view: &View, directory: &Directory) -> Describe
         free_bytes_min: directory.dir().free_bytes_min(),
         full_in_ms: directory.forecast().map(|forecast| millis(forecast.full_in)),
         journal_bytes: directory.dir().journal_usage().size_bytes,
+        reserved_bytes: directory.dir().last_space().map_or(0, |space| space.reserved),
         is_draining: directory.dir().is_draining(),
         topics,
     }

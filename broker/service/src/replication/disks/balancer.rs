@@ -184,11 +184,6 @@ impl LocalDisk {
     }
 }
 
-fn share(usage: &DiskUsage, percent: u8) -> u64 {
-    let bytes = u128::from(usage.capacity()) * u128::from(percent) / 100;
-    u64::try_from(bytes).unwrap_or(u64::MAX)
-}
-
 fn high_mark(disks: &[LocalDisk]) -> u8 {
     let logs: u128 = disks.iter().map(|disk| u128::from(disk.usage.log_bytes)).sum();
     let staying = disks.iter().filter(|disk| !disk.is_draining);
@@ -240,7 +235,7 @@ fn shed(
     limit: u8,
     reason: DiskMoveReason,
 ) -> Option<DiskMove> {
-    let excess = source.usage.log_bytes.saturating_sub(share(&source.usage, goal));
+    let excess = source.usage.log_bytes.saturating_sub(source.usage.share(goal));
     let has_target = |replica: &LocalReplica| {
         targets(disks, source, reason).any(|disk| {
             disk.room_below(limit) >= Some(replica.bytes)

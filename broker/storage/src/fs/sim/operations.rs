@@ -212,7 +212,8 @@ impl FileSystem for SimDisk {
         state.find(path)?;
         let total = state.capacity.unwrap_or(CAPACITY_BYTES);
         let used = state.capacity.map_or(0, |_| state.used());
-        Ok(Space { total, free: total.saturating_sub(used), free_inodes: state.plan.free_inodes })
+        let free = total.saturating_sub(used);
+        Ok(Space { total, free, reserved: 0, free_inodes: state.plan.free_inodes })
     }
 
     fn page_cache_id(&self, _path: &Path) -> Option<String> {

@@ -13,8 +13,10 @@ fn topic(name: &str, mebibytes: u64) -> DiskPart {
     }
 }
 
-/// A disk of which 1,000 MiB are used, 4 of them by the journal.
+/// A disk of which 1,000 MiB are used, 4 of them by the journal and 15 as reserved blocks.
 fn disk(topics: Vec<DiskPart>, order: DiskOrder) -> ShownDisk {
+    let journal = DiskPart::without_topic(DiskPartKind::Journal, 4 * MIB);
+    let reserved = DiskPart::without_topic(DiskPartKind::Reserved, 15 * MIB);
     ShownDisk {
         broker: 1,
         id: String::new(),
@@ -25,7 +27,7 @@ fn disk(topics: Vec<DiskPart>, order: DiskOrder) -> ShownDisk {
         free_bytes: 100 * MIB,
         free_bytes_min: None,
         full_in_ms: None,
-        parts: all_parts(topics, 4 * MIB, 1_000 * MIB, order),
+        parts: all_parts(topics, [journal, reserved], 1_000 * MIB, order),
     }
 }
 
@@ -53,6 +55,7 @@ fn rows_add_up_to_the_used_space() {
         "__consumer_offsets",
         "topics that you may not describe",
         "the journal",
+        "reserved by the file system",
         "other files",
     ];
     assert_eq!(labels(&disk.rows(false))[9..], rest);
@@ -84,6 +87,8 @@ fn message_blames_only_what_is_large() {
     let expected = "/data holds wide (980 MiB for 10,000 replicas)";
     assert_eq!(largest(vec![topic("small", 5), wide]), expected);
     let old = DiskPart { kind: DiskPartKind::Trash, ..topic("old", 100) };
-    let expected = "/data holds other files (696 MiB), new (200 MiB), old (100 MiB, in the trash)";
+    let expected = "/data holds other files (681 MiB), new (200 MiB), old (100 MiB, in the trash)";
     assert_eq!(largest(vec![old, topic("new", 200)]), expected);
+    let expected = "/data holds other files (881 MiB), new (100 MiB)";
+    assert_eq!(largest(vec![topic("new", 100)]), expected);
 }
