@@ -44,12 +44,18 @@ def row_ratios(workload: str, row: Row) -> Iterator[Ratio]:
             yield Ratio(workload, EFFICIENCY, theirs / ours, span(row.get(CPU_RANGE, "")))
 
 
+def is_charted(section: str, row: Row) -> bool:
+    """The flushed rows of `kafka-synced` explain our own costs, in setups that suit Kafka badly."""
+    return section != "kafka-synced" or not row["workload"].endswith("flushed")
+
+
 def read_ratios(sections: dict[str, str]) -> list[Ratio]:
     """`sections` has the Markdown of each section by its name."""
     return [
         ratio
         for name, prefix in PREFIXES.items()
         for row in read_rows(sections[name])
+        if is_charted(name, row)
         for ratio in row_ratios(prefix + row["workload"], row)
     ]
 
