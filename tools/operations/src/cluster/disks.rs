@@ -268,7 +268,8 @@ fn all_parts(
     });
     parts.extend(overhead.into_iter().filter(|part| part.disk_bytes > 0));
     let known_bytes = parts.iter().map(|part| part.disk_bytes).fold(0, u64::saturating_add);
-    parts.push(DiskPart::without_topic(DiskPartKind::Other, used_bytes.saturating_sub(known_bytes)));
+    parts
+        .push(DiskPart::without_topic(DiskPartKind::Other, used_bytes.saturating_sub(known_bytes)));
     parts
 }
 
