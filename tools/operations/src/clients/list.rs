@@ -174,7 +174,7 @@ fn gap(listing: &ClientListing) -> Option<String> {
     };
     let reasons = [
         of_brokers(&listing.silent, "there is no answer from"),
-        of_brokers(&listing.unsupported, "a release after 0.5.0 is needed on"),
+        of_brokers(&listing.unsupported, "release 0.6.0 or later is needed on"),
         (listing.omitted > 0).then(omitted),
     ];
     let reasons: Vec<String> = reasons.into_iter().flatten().collect();
@@ -225,7 +225,7 @@ mod tests {
         listing.silent = vec![BrokerId::new(2)];
         listing.unsupported = vec![BrokerId::new(3), BrokerId::new(4)];
         let expected = "clients are missing from the list: there is no answer from broker 2; \
-            a release after 0.5.0 is needed on brokers 3,4";
+            release 0.6.0 or later is needed on brokers 3,4";
         assert_eq!(gap(&listing).as_deref(), Some(expected));
     }
 }
