@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the steps of docs/develop/connect.md with a real PostgreSQL, Connect and Debezium. Only addresses and a folder are replaced.
-# Each change of the table must arrive, also those around a kill of the broker and of the worker.
+# The broker requires TLS and logins. Each change of the table must arrive, also those around a kill of the broker and of the
+# worker. A sink, a further table and exactly-once delivery must work with the rights of the page.
 #
 #   tools/support/interop/connect.sh
 #   THALWEG=PATH tools/support/interop/connect.sh      this binary instead of a new build
@@ -75,15 +76,21 @@ sql() { psql --quiet --dbname shop --set ON_ERROR_STOP=on --command "$1"; }
 insert() { sql "INSERT INTO orders SELECT generate_series($1, $2), 'new'"; }
 
 start_worker() {
-    become_step 3 >>"$results/worker.txt" 2>&1 &
+    become_step 4 >>"$results/worker.txt" 2>&1 &
     worker_pid=$!
 }
 
-# await_changes <Debezium's letter for the operation> <number of different rows>
+# put_connector <name> <settings>
+put_connector() {
+    curl --silent --show-error --fail --retry 10 --retry-all-errors --request PUT --header 'Content-Type: application/json' \
+        "$connect_address/connectors/$1/config" --data "$2" >/dev/null || fail "the worker refuses the connector $1"
+}
+
+# await_changes <Debezium's letter for the operation> <number of different rows> [file]
 await_changes() {
     local found deadline=$((SECONDS + 300))
     while :; do
-        found=$(sed -n -E "/\"op\":\"$1\"/ s/.*\{\"id\":([0-9]+).*/\1/p" "$results/changes.txt" | sort -u | wc -l)
+        found=$(sed -n -E "/\"op\":\"$1\"/ s/.*\{\"id\":([0-9]+).*/\1/p" "${3:-$results/changes.txt}" | sort -u | wc -l)
         [ "$found" != "$2" ] || return 0
         [ "$SECONDS" -lt "$deadline" ] || fail "$found rows have arrived with the operation $1; expected $2"
         sleep 1
@@ -104,16 +111,19 @@ prepare_steps
 start_postgres >"$results/initdb.txt"
 sql "CREATE TABLE orders (id int PRIMARY KEY, state text)"
 insert 1 10
+export XDG_CONFIG_HOME=$work/config no_proxy=127.0.0.1
+unset THALWEG_BROKER THALWEG_CONTEXT
+thalweg_options=(--secure "$work/security")
 start_thalweg 1
 connect_address=127.0.0.1:$(free_port)
-export THALWEG_BROKER=$thalweg_address no_proxy=127.0.0.1
 
 await_step 1 'CREATE PUBLICATION'
 await_step 2 'created topic'
+await_step 3 'added user connect'
 start_worker
-await_step 4 '"name":"shop"'
-await_step 5 '"id":0,"state":"RUNNING"'
-become_step 6 >"$results/changes.txt" 2>"$results/reader.txt" &
+await_step 5 '"name":"shop"'
+await_step 6 '"id":0,"state":"RUNNING"'
+become_step 7 >"$results/changes.txt" 2>"$results/reader.txt" &
 reader_pid=$!
 await_changes r 10
 insert 11 110
@@ -132,6 +142,23 @@ await_changes c 200
 insert 211 310
 kill_now "$worker_pid"
 insert 311 410
+echo exactly.once.source.support=enabled >>"$work/worker.properties"
 start_worker
 await_changes c 400
+echo "  the changes around the kills have arrived"
+
+# Nobody creates the topic of the new table beforehand.
+sql "CREATE TABLE items (id int PRIMARY KEY); GRANT SELECT ON items TO debezium; ALTER PUBLICATION dbz_publication ADD TABLE items"
+put_connector shop "$(curl --silent "$connect_address/connectors/shop/config" | sed 's/"public.orders"/"public.orders,public.items"/')"
+touch "$results/sink.txt"
+put_connector copy '{"connector.class": "FileStreamSink", "topics": "shop.public.orders", "file": "'"$results/sink.txt"'",
+    "value.converter": "org.apache.kafka.connect.storage.StringConverter"}'
+await_changes c 400 "$results/sink.txt"
+deadline=$((SECONDS + 300))
+until "$thalweg" consume shop.public.items --count 1 2>/dev/null | grep -q '"op":"c"'; do
+    [ "$SECONDS" -lt "$deadline" ] || fail "no row of the new table has arrived"
+    # The former task skips this table until it has stopped.
+    sql "INSERT INTO items VALUES ($SECONDS)"
+    sleep 2
+done
 echo "connect: passed, also through a kill of the broker and of the worker ($SECONDS s)"
