@@ -119,7 +119,7 @@ impl Bench {
             has_current_lease: true,
             is_upgraded: true,
             has_queues: true,
-            has_version_7: true,
+            has_maintenance: true,
             uncertainty_ms: Some(0),
             save_bytes_elsewhere: 0,
         };

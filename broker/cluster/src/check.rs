@@ -72,7 +72,8 @@ pub struct SicknessCause {
 pub struct CheckResult {
     /// The reasons why the check fails.
     pub problems: Vec<Problem>,
-    /// Consequences of the stop that no waiting would avoid, and flaws that do not fail the check.
+    /// Consequences of the stop that no waiting would avoid, and problems that do not fail the
+    /// check.
     pub warnings: Vec<Problem>,
     /// The number of mirrors. Their copiers report in a group, which only a client reads.
     pub mirrors: usize,
@@ -154,7 +155,7 @@ pub fn cause_of_sickness(image: &Image, broker: &Broker) -> Option<SicknessCause
         0 => return None,
         count if count < broker.directories.len() => "one of its disks is full or hangs",
         _ if image.metadata_version() >= OPERATIONS_SINCE => "its disk is full or hangs",
-        // Older metadata shows a quarantine only as trouble in all directories.
+        // Older metadata shows a quarantine only by calling all directories troubled.
         _ => "its disk is full or hangs, or it is in quarantine; the controller's log says which",
     };
     Some(SicknessCause::new("troubled", message))

@@ -245,7 +245,7 @@ impl Forming {
             return FormingStep::Wait(waiting);
         }
         let found = incarnations(&ours);
-        let waiting = obstacle(list, is_listed);
+        let waiting = reason_to_wait(list, is_listed);
         let difference = difference(list, &ours).filter(|_| waiting.is_none());
         self.plan = if is_complete && !is_listed {
             BlankBroker::OnlyJoins
@@ -317,8 +317,8 @@ fn join(list: &[(String, ListedBroker)]) -> Option<FormingStep> {
     })
 }
 
-/// The first obstacle that the brokers may overcome by waiting.
-fn obstacle(list: &[(String, ListedBroker)], is_listed: bool) -> Option<Waiting> {
+/// The first reason to wait for the other brokers.
+fn reason_to_wait(list: &[(String, ListedBroker)], is_listed: bool) -> Option<Waiting> {
     let plan_is = |wanted: &BlankBroker| {
         let has_plan = |(_, found): &&(String, ListedBroker)| match found {
             ListedBroker::Blank { plan, .. } => plan == wanted,

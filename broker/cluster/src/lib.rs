@@ -87,7 +87,9 @@ pub use forming::{
 pub use handle::MetadataHandle;
 pub use identity::{ForeignClaim, IdentityError, StartRole, StateAtStart, start_role};
 pub use lease::{BrokerStatus, LEASE_MAX, Lease, SETTINGS_AGE_MAX};
-pub use liveness::{HEARTBEAT_INTERVAL, Liveness, LivenessOptions, ProbeOutcome};
+pub use liveness::{
+    FailingDirectories, HEARTBEAT_INTERVAL, Liveness, LivenessOptions, ProbeOutcome,
+};
 pub use log::file_log::{FileMetadataLog, FileMetadataLogOptions};
 pub use log::log_folder::set_metadata_aside;
 pub use log::metadata_log::{
@@ -96,9 +98,9 @@ pub use log::metadata_log::{
 pub use log::observer::{Observer, ObserverStep};
 pub use log::publisher::Publisher;
 pub use membership::{
-    ClusterChecker, ControllerRoute, ControllerService, ControllerServiceOptions, DirectoryTrouble,
-    Downtimes, Heartbeats, HeartbeatsOptions, JoinError, JoinOptions, OtherController, Presence,
-    Reports, balance_cluster, choose_voters, copy_metadata, find_controller, find_other_controller,
+    ClusterChecker, ControllerRoute, ControllerService, ControllerServiceOptions, Downtimes,
+    Heartbeats, HeartbeatsOptions, JoinError, JoinOptions, OtherController, Presence, Reports,
+    balance_cluster, choose_voters, copy_metadata, find_controller, find_other_controller,
     find_unreachable, hand_over_control, join_cluster, read_clocks, register_voter,
     take_part_in_elections, watch_brokers,
 };

@@ -130,10 +130,13 @@ struct Session {
     requested_at: Duration,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct FailingDirectories {
-    offline: Vec<DirectoryId>,
-    troubled: Vec<DirectoryId>,
+/// The log directories that a broker reports in its heartbeat.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FailingDirectories {
+    /// The directories that are missing or unusable.
+    pub offline: Vec<DirectoryId>,
+    /// The directories that are full or slow.
+    pub troubled: Vec<DirectoryId>,
 }
 
 impl Liveness {
@@ -356,8 +359,9 @@ impl Liveness {
         for broker in image.brokers() {
             self.sessions.entry(broker.id).or_insert_with(|| Session::new(broker));
         }
-        let has_trouble = |broker| self.sessions.get(&broker).is_some_and(Session::has_trouble);
-        self.quarantine.follow(image, has_trouble, self.active_time);
+        let has_disk_failure =
+            |broker| self.sessions.get(&broker).is_some_and(Session::has_disk_failure);
+        self.quarantine.follow(image, has_disk_failure, self.active_time);
         self.followed = Some(Arc::clone(&image.brokers));
     }
 }
@@ -386,7 +390,7 @@ impl Session {
         self.directories.is_some() && self.silence >= LATE_AFTER
     }
 
-    fn has_trouble(&self) -> bool {
+    fn has_disk_failure(&self) -> bool {
         let directories = self.directories.as_ref();
         directories
             .is_some_and(|failing| !failing.offline.is_empty() || !failing.troubled.is_empty())

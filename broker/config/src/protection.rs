@@ -38,7 +38,7 @@ impl BrokerConfig {
             self.listeners.iter().any(|listener| listener.security != ListenerSecurity::default());
         let mut addresses =
             self.http_address.iter().chain(self.listeners.iter().map(|it| &it.address));
-        let obstacle = match self.http_api {
+        let reason = match self.http_api {
             HttpApiMode::Off => return Some("http_api is \"off\"".to_owned()),
             HttpApiMode::Read | HttpApiMode::Write => return None,
             HttpApiMode::Local => match addresses.find(|address| !address.is_loopback()) {
@@ -50,9 +50,7 @@ impl BrokerConfig {
                 None => return None,
             },
         };
-        Some(format!(
-            "http_api is \"local\", and {obstacle}; set http_api to \"read\" or \"write\""
-        ))
+        Some(format!("http_api is \"local\", and {reason}; set http_api to \"read\" or \"write\""))
     }
 
     fn http_api_warning(&self) -> Option<String> {

@@ -24,7 +24,7 @@ use crate::state::Groups;
 
 /// Makes the stored departures of a group match its former topics.
 pub(crate) fn note_departures(groups: &mut Groups, context: &GroupContext<'_>, name: &Name) {
-    if !context.has_version_7 {
+    if !context.has_maintenance {
         return;
     }
     let Some(group) = groups.table.get(name) else { return };

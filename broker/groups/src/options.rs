@@ -222,8 +222,9 @@ pub struct GroupContext<'a> {
     pub is_upgraded: bool,
     /// Whether the cluster has metadata version 5, which queues and copied offsets need.
     pub has_queues: bool,
-    /// Whether the cluster has metadata version 7, which departures from topics and guests need.
-    pub has_version_7: bool,
+    /// Whether the cluster has metadata version 7, which adds the facts for its maintenance.
+    /// Departures from topics and guests need that version.
+    pub has_maintenance: bool,
 }
 
 impl GroupContext<'_> {

@@ -84,7 +84,7 @@ kinds! {
     /// A broker hands over its duties.
     BrokerStopping = "broker-stopping", Problem, ["ThalwegNotReady"],
         "start it again when it has stopped";
-    /// A broker runs, but has trouble with a disk or its network.
+    /// A broker runs, but has a problem with a disk or its network.
     BrokerSick = "broker-sick", Problem, ["ThalwegBrokerSick", "ThalwegDiskReadOnly"],
         "check its disks and its network; it gets its duties back by itself";
     /// A broker does not answer within two seconds.

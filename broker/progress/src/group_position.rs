@@ -1,4 +1,4 @@
-//! The position of a group in one log, and the trouble that its lag alone does not show.
+//! The position of a group in one log, and the problems that its lag alone does not show.
 //!
 //! Pure. The broker's metrics and all tools take their findings from here.
 //!

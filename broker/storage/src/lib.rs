@@ -94,7 +94,7 @@ pub use search::{
     KeyIndexOptions, KeyIndexStep, LARGE_SCRATCH_BYTES, RemotePiece, RunVerdict, SearchRequest,
     SearchResult, verify_key_run, with_large_scratch,
 };
-pub use segment::{BadRange, RecentBudget, SegmentAge, TroubledLogs};
+pub use segment::{BadRange, FaultyLogs, RecentBudget, SegmentAge};
 pub use state::{
     AppendTime, COMPACTION_COPY_FILE, COMPACTION_FILE, EPOCH_FILE, EpochEnd, EpochError,
     EpochStart, EpochTable, FileKind, FileName, FileTag, FolderName, FolderState, METADATA_FILE,

@@ -40,7 +40,7 @@ async fn brokers_that_join_take_their_shares() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn obstacle_shows_in_the_metrics_of_the_controller() {
+async fn blocked_move_shows_in_the_metrics_of_the_controller() {
     let mut cluster = Cluster::start(0);
     start(&mut cluster, 1);
     start(&mut cluster, 2);

@@ -182,7 +182,7 @@ async fn refused_certificate_delays_no_revocation() {
 }
 
 #[tokio::test]
-async fn start_warns_of_flaws_and_a_renewal_may_keep_them() {
+async fn start_warns_of_problems_and_a_renewal_may_keep_them() {
     let log = CapturedLog::of_process();
     let [root, first, second] = ["root", "first", "second"].map(Ca::new);
     let mut secured = prepared(TlsMode::Required, &root.root(), &first.leaf("other.example"));

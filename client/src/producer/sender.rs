@@ -77,7 +77,7 @@ struct PartitionQueue {
     missing_since: Option<Instant>,
     /// Whether a broker has acknowledged a batch, which shows that this client may write here.
     is_acknowledged: bool,
-    last_trouble: String,
+    last_error: String,
 }
 
 /// Failures since the last flush.
@@ -127,7 +127,7 @@ pub(super) struct Sender {
     turn_began: Instant,
     /// The latest time of the next turn.
     wake_at: Instant,
-    last_trouble: String,
+    last_error: String,
 }
 
 /// The longest wait when nothing is due.
@@ -163,7 +163,7 @@ impl Sender {
             next_expiry: started_at + IDLE,
             turn_began: started_at,
             wake_at: started_at,
-            last_trouble: String::new(),
+            last_error: String::new(),
         }
     }
 
@@ -239,7 +239,7 @@ impl Sender {
                 leader: None,
                 missing_since: None,
                 is_acknowledged: false,
-                last_trouble: String::new(),
+                last_error: String::new(),
             });
         }
     }
@@ -319,7 +319,7 @@ impl Sender {
                     }
                 }
             }
-            Err(error) => self.last_trouble = error.to_string(),
+            Err(error) => self.last_error = error.to_string(),
         }
     }
 

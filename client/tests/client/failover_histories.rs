@@ -21,7 +21,7 @@ const MS: Duration = Duration::from_millis(1);
 const RECORDS: usize = 240;
 
 /// The number of consecutive faults in one history.
-const TROUBLES: usize = 3;
+const FAULTS: usize = 3;
 
 type Counts = BTreeMap<&'static str, usize>;
 
@@ -55,8 +55,8 @@ impl History {
     }
 
     /// Disturbs one broker after another and restores it.
-    async fn trouble(&mut self) {
-        for _ in 0..TROUBLES {
+    async fn cause_faults(&mut self) {
+        for _ in 0..FAULTS {
             self.pass(0..100).await;
             let broker = self.random.usize(..BROKERS);
             let behind = (broker + 1 + self.random.usize(..BROKERS - 1)) % BROKERS;
@@ -133,7 +133,7 @@ impl History {
         let all = async {
             let published = Self::publish(&producer, partitions, seed);
             let reading = Self::read(consumer, partitions);
-            tokio::join!(published, reading, self.trouble())
+            tokio::join!(published, reading, self.cause_faults())
         };
         let all = tokio::time::timeout(Duration::from_secs(100), all).await;
         let (receipts, read, ()) =

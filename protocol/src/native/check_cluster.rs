@@ -16,7 +16,7 @@ message! {
     pub struct CheckClusterResponse {
         /// The reasons why the check fails; empty if it passes.
         pub problems: Vec<Finding>,
-        /// Consequences of the stop that no waiting would avoid, and flaws that do not fail the
+        /// Consequences of the stop that no waiting would avoid, and problems that do not fail the
         /// check.
         pub warnings: Vec<Finding>,
     }

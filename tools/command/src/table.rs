@@ -234,7 +234,7 @@ mod tests {
 
     #[test]
     fn names_are_broken_when_the_terminal_is_narrow() {
-        let mut table = Table::new(&["topic", "#log start", "#?epoch", "~trouble"]);
+        let mut table = Table::new(&["topic", "#log start", "#?epoch", "~problem"]);
         row(&mut table, &["orders.eu-west", "12", "3", "not in sync: 2"]);
         row(&mut table, &["a", "0", "4", ""]);
         let narrow = "                  LOG\nTOPIC           START  EPOCH\norders.eu-west     12      3\n    \

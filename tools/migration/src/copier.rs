@@ -135,7 +135,7 @@ impl Copier {
                 } else if let Err(failure) = groups.run(Demand::Changes).await {
                     self.context
                         .notes
-                        .trouble("copy the offsets of groups", &failure.into_advised_text());
+                        .still_trying("copy the offsets of groups", &failure.into_advised_text());
                 }
                 sleep(ROUND_PAUSE).await;
             }
@@ -335,7 +335,7 @@ async fn repeat_topics(context: Arc<Context>, topics: Arc<Mutex<TopicRound>>) {
             if context.options.follows_access { Some(read_rules(&context).await) } else { None };
         let mut topics = topics.lock().await;
         if let Err(failure) = topics.run(false).await {
-            context.notes.trouble("copy topics and settings", &failure.into_advised_text());
+            context.notes.still_trying("copy topics and settings", &failure.into_advised_text());
             continue;
         }
         let applied = match rules {
@@ -343,7 +343,7 @@ async fn repeat_topics(context: Arc<Context>, topics: Arc<Mutex<TopicRound>>) {
             rules => rules.transpose().map(drop),
         };
         if let Err(failure) = applied {
-            context.notes.trouble("copy ACLs and quotas", &failure.into_advised_text());
+            context.notes.still_trying("copy ACLs and quotas", &failure.into_advised_text());
         }
     }
 }
@@ -352,7 +352,7 @@ async fn repeat_reports(context: Arc<Context>, reporter: Arc<Mutex<Reporter>>) {
     loop {
         sleep(REPORT_PAUSE).await;
         if let Err(failure) = reporter.lock().await.run(Occasion::Routine).await {
-            context.notes.trouble("report the progress", &failure.into_advised_text());
+            context.notes.still_trying("report the progress", &failure.into_advised_text());
         }
     }
 }

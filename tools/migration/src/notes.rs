@@ -11,10 +11,10 @@ use thalweg_protocol::TimestampMs;
 use thalweg_safeguards::MutexExt;
 use tokio::time::Instant;
 
-/// Shorter trouble, such as an election, is not mentioned.
+/// A shorter problem, such as an election, is not mentioned.
 const NOTICE_AFTER_MS: i64 = 3_000;
 const REPEAT_MS: i64 = 60_000;
-/// Trouble has ended if it has not occurred for this long.
+/// A problem has ended if it has not occurred for this long.
 const CALM_MS: i64 = 45_000;
 /// The most warnings that are remembered. After that, they may be printed again.
 const WARNINGS_MAX: usize = 100_000;
@@ -32,7 +32,7 @@ pub struct Notes {
 #[derive(Default)]
 struct Printed {
     warnings: BTreeSet<String>,
-    troubles: BTreeMap<&'static str, RepeatedProblem>,
+    problems: BTreeMap<&'static str, RepeatedProblem>,
 }
 
 #[derive(Clone, Copy)]
@@ -85,17 +85,17 @@ impl Notes {
     }
 
     /// Prints the failure of something that is retried: once it has lasted, and then every minute.
-    pub(crate) fn trouble(&self, subject: &'static str, cause: &dyn Display) {
+    pub(crate) fn still_trying(&self, subject: &'static str, cause: &dyn Display) {
         let now = wall_clock();
         let mut printed = self.printed.locked();
         let new = RepeatedProblem { last_at: now, due_at: now.plus(NOTICE_AFTER_MS) };
-        let trouble = printed.troubles.entry(subject).or_insert(new);
-        if now.since(trouble.last_at).abs() > CALM_MS {
-            *trouble = new;
+        let problem = printed.problems.entry(subject).or_insert(new);
+        if now.since(problem.last_at).abs() > CALM_MS {
+            *problem = new;
         }
-        trouble.last_at = now;
-        if now >= trouble.due_at {
-            trouble.due_at = now.plus(REPEAT_MS);
+        problem.last_at = now;
+        if now >= problem.due_at {
+            problem.due_at = now.plus(REPEAT_MS);
             self.note(&format!("still trying to {subject}: {cause}"));
         }
     }

@@ -170,12 +170,12 @@ pub(crate) fn full_directories(
 /// The paths and errors of the log directories that the broker itself reports as offline.
 pub(crate) fn offline_directories(broker: &DescribedBroker) -> Option<String> {
     let offline = broker.directories.iter().filter(|it| it.state == "offline");
-    let troubles: Vec<_> = offline.map(directory_trouble).collect();
-    (!troubles.is_empty()).then(|| troubles.join("; "))
+    let problems: Vec<_> = offline.map(directory_problem).collect();
+    (!problems.is_empty()).then(|| problems.join("; "))
 }
 
 /// The path, the state and the reason of a directory that is not online.
-pub(crate) fn directory_trouble(directory: &DescribedDirectory) -> String {
+pub(crate) fn directory_problem(directory: &DescribedDirectory) -> String {
     format!("{} is {}: {}", directory.path, directory.state, directory.reason)
 }
 
@@ -184,7 +184,7 @@ fn cause_of_sickness(broker: &DescribedBroker) -> Option<String> {
     if let Some(directory) = broker.directories.iter().find(|it| it.hangs) {
         return Some(format!("the disk of {} hangs", directory.path));
     }
-    let full = full_directories(broker).map(directory_trouble);
+    let full = full_directories(broker).map(directory_problem);
     let full = full.reduce(|all, next| format!("{all}; {next}"));
     full.or_else(|| Some(broker.sickness.as_ref()?.message.clone()))
 }

@@ -220,7 +220,7 @@ async fn suggest_another_name(admin: &Admin, topic: &str, failure: Failure) -> F
             Failure::new(kind, format!("another topic has the name {topic} now"))
                 .with_hint(NAME_TAKEN)
         }
-        // Brokers check the groups first, so the name would be the next obstacle.
+        // Brokers check the groups first, so the name would cause the next refusal.
         FailureKind::Refused(ErrorCode::GroupNotEmpty) if is_taken(admin, topic).await => {
             failure.with_hint(NAME_TAKEN)
         }

@@ -76,7 +76,7 @@ impl Deadline {
     }
 
     fn report(&self) -> Failure {
-        let cause = obstacle(&self.client).map(|cause| format!(": {cause}")).unwrap_or_default();
+        let cause = blocker(&self.client).map(|cause| format!(": {cause}")).unwrap_or_default();
         note(&format!(
             "error: the --deadline of {} has passed{cause}",
             values::time(self.time_max)
@@ -86,7 +86,7 @@ impl Deadline {
 }
 
 /// The last error of a request that the client is still repeating.
-fn obstacle(client: &Client) -> Option<String> {
+fn blocker(client: &Client) -> Option<String> {
     client.waiting()?.last.as_ref().map(reason)
 }
 
@@ -129,7 +129,7 @@ impl IdleTimer {
     pub(super) fn poll_elapsed(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Failure>> {
         let Some(time_max) = self.time_max else { return Poll::Pending };
         let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(time_max)));
-        timer.as_mut().poll(context).map(|()| match obstacle(&self.client) {
+        timer.as_mut().poll(context).map(|()| match blocker(&self.client) {
             Some(cause) => Err(Failure::failed(format!("records may be left unread: {cause}"))),
             None => Ok(()),
         })

@@ -233,7 +233,7 @@ impl<'a> Dump<'a> {
                 records,
             })?;
         }
-        if let Some((position, reason)) = &content.trouble {
+        if let Some((position, reason)) = &content.problem {
             let position = *position as u64;
             let reason = reason.clone();
             self.item(&DumpItem::Damage { position, end: bytes, reason })?;

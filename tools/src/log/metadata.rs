@@ -25,7 +25,7 @@ pub(super) struct MetadataLogItem {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct MetadataFileContent {
     pub(super) entries: Vec<MetadataLogItem>,
-    pub(super) trouble: Option<(usize, String)>,
+    pub(super) problem: Option<(usize, String)>,
 }
 
 /// Decodes big-endian numbers from the start of a slice.
@@ -74,7 +74,7 @@ pub(super) fn log(bytes: &[u8]) -> MetadataFileContent {
     let format = match log_head(bytes) {
         Ok(format) => format,
         Err(reason) => {
-            content.trouble = Some((0, reason));
+            content.problem = Some((0, reason));
             return content;
         }
     };
@@ -86,7 +86,7 @@ pub(super) fn log(bytes: &[u8]) -> MetadataFileContent {
                 position += length;
             }
             Err(reason) => {
-                content.trouble = Some((position, reason.to_owned()));
+                content.problem = Some((position, reason.to_owned()));
                 break;
             }
         }
@@ -144,9 +144,9 @@ pub(super) fn continues_after(bytes: &[u8], position: usize) -> bool {
 /// Decodes a snapshot as one entry.
 pub(super) fn snapshot(bytes: &[u8]) -> MetadataFileContent {
     match snapshot_entry(bytes) {
-        Ok(entry) => MetadataFileContent { entries: vec![entry], trouble: None },
+        Ok(entry) => MetadataFileContent { entries: vec![entry], problem: None },
         Err(reason) => {
-            MetadataFileContent { entries: Vec::new(), trouble: Some((0, reason.to_owned())) }
+            MetadataFileContent { entries: Vec::new(), problem: Some((0, reason.to_owned())) }
         }
     }
 }

@@ -119,22 +119,22 @@ impl<E> IndexCheck<E> {
     /// Describes the wrong entries and the surplus bytes of the index, if there are any. Kafka's
     /// index of an active segment has zeros after its entries; Thalweg's index ends with its last
     /// entry.
-    fn trouble(&mut self, is_native: bool) -> Option<String> {
+    fn problem(&mut self, is_native: bool) -> Option<String> {
         let half = self.rest % self.entry_bytes;
-        let mut troubles = Vec::new();
+        let mut problems = Vec::new();
         match self.wrong_in_all() {
             0 => {}
-            wrong => troubles.push(format!("{wrong} entries point at no batch")),
+            wrong => problems.push(format!("{wrong} entries point at no batch")),
         }
         match (is_native, self.rest) {
             (true, 1..) => {
-                troubles.push(format!("{} bytes behind the last entry are no entry", self.rest));
+                problems.push(format!("{} bytes behind the last entry are no entry", self.rest));
             }
-            (false, _) if half > 0 => troubles.push(format!("{half} bytes are half an entry")),
+            (false, _) if half > 0 => problems.push(format!("{half} bytes are half an entry")),
             _ => {}
         }
-        (!troubles.is_empty())
-            .then(|| format!("{}; a broker rebuilds the index", troubles.join(", ")))
+        (!problems.is_empty())
+            .then(|| format!("{}; a broker rebuilds the index", problems.join(", ")))
     }
 }
 
@@ -437,8 +437,8 @@ impl Check<'_> {
         }
         let is_last = current.end.is_none();
         let is_native = self.partition.is_native;
-        let index = current.index.trouble(is_native).map(|what| (&current.index.path, what));
-        let times = current.times.trouble(is_native).map(|what| (&current.times.path, what));
+        let index = current.index.problem(is_native).map(|what| (&current.index.path, what));
+        let times = current.times.problem(is_native).map(|what| (&current.times.path, what));
         for (path, what) in index.into_iter().chain(times) {
             let finding = FileFinding::of_file(path, what);
             // In the last segment this can be the result of a crash, which the next start of the

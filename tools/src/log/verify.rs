@@ -226,13 +226,13 @@ pub(super) fn is_kafkas(identity: &[u8]) -> bool {
 }
 
 fn require_intact(content: &MetadataFileContent) -> Result<(), String> {
-    content.trouble.clone().map_or(Ok(()), |(_, reason)| Err(reason))
+    content.problem.clone().map_or(Ok(()), |(_, reason)| Err(reason))
 }
 
 /// An entry is written only after the previous one was synced, so only invalid bytes at the end can
 /// be a torn write.
 fn check_metadata_log(path: &Path, bytes: &[u8], findings: &mut FileFindings) {
-    if let Some((position, reason)) = metadata::log(bytes).trouble {
+    if let Some((position, reason)) = metadata::log(bytes).problem {
         let finding = FileFinding::of_bytes(path, position as u64, bytes.len() as u64, reason);
         let is_damage = position == 0 || metadata::continues_after(bytes, position);
         let target = if is_damage { &mut findings.damages } else { &mut findings.notes };

@@ -193,9 +193,9 @@ fn finish(
         values::size(copier.copied_bytes()),
         values::span(started.elapsed())
     ));
-    let troubled =
+    let failing =
         status.topics.iter().filter(|it| it.problem.is_some()).map(|it| it.topic.as_str());
-    let names: Vec<_> = troubled.chain(unmirrored.iter().map(String::as_str)).collect();
+    let names: Vec<_> = failing.chain(unmirrored.iter().map(String::as_str)).collect();
     match names[..] {
         [] => copier.differing_groups().first().map_or(Ok(()), |group| {
             Err(Failure::failed(format!(

@@ -117,11 +117,11 @@ impl ProduceProgress {
         }
         let waited = self.last_delivery.elapsed();
         if waited >= self.tell_after
-            && let Some(trouble) = producer.last_trouble()
+            && let Some(error) = producer.last_trouble()
         {
             self.tell_after = waited * 2;
             let waited = values::age(waited);
-            self.note(&format!("still trying after {waited}: {trouble}"));
+            self.note(&format!("still trying after {waited}: {error}"));
         }
     }
 

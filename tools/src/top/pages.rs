@@ -263,7 +263,7 @@ pub(super) fn partitions(topic: &MonitoredTopic) -> Page {
     page
 }
 
-/// Groups with their lag. The status sorts them by their trouble.
+/// Groups with their lag. The status sorts them by their severity.
 pub(super) fn groups(figures: &Figures) -> Page {
     let has_findings =
         figures.groups.iter().any(|group| group.queue.is_some() || group.hidden_topics > 0);
@@ -281,7 +281,7 @@ pub(super) fn groups(figures: &Figures) -> Page {
     }
     let mut page = page(&columns);
     let mut groups: Vec<&Diagnosed> = figures.groups.iter().collect();
-    groups.sort_by_key(|it| it.trouble());
+    groups.sort_by_key(|it| it.sort_key());
     page.rows.extend((0..).zip(groups).map(|(rank, group)| {
         let mut cells = vec![
             text(&group.group),

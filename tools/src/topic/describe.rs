@@ -12,7 +12,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::{Tiers, is_tiered};
 use thalweg_operations::topics::{
     MINIMUM, SettingSources, TopicDescription, Validation, check_warnings, find_limits,
-    insync_replicas_min, lagging, placement, trouble,
+    insync_replicas_min, lagging, partition_problems, placement,
 };
 use thalweg_operations::values;
 
@@ -104,7 +104,7 @@ fn describe_table(
     let placement = placement(&topic);
     let tier_table = is_tiered(&topic).then(|| tier_table(&topic, tiers));
     for partition in topic.partitions {
-        let trouble = trouble(&partition, insync_replicas_min, lagging);
+        let problems = partition_problems(&partition, insync_replicas_min, lagging);
         table.row([
             partition.partition.to_string(),
             known(partition.leader.get().into()),
@@ -116,7 +116,7 @@ fn describe_table(
             known(partition.high_watermark.get()),
             known(partition.log_end.get()),
             u64::try_from(partition.log_bytes).map_or_else(|_| "-".to_owned(), values::size),
-            trouble,
+            problems,
         ]);
     }
     console.table(&table)?;

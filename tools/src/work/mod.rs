@@ -5,8 +5,8 @@
 
 mod decode;
 mod headers;
+mod idle_warnings;
 mod join;
-mod obstacles;
 mod process;
 mod run;
 

@@ -34,8 +34,8 @@ use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use super::decode::JobDecoder;
+use super::idle_warnings::IdleWarnings;
 use super::join::join;
-use super::obstacles::Obstacles;
 use super::process::{JobCommand, ProcessEnd, TERMINATION_GRACE, name_of};
 use crate::complete;
 use crate::connect::Connect;
@@ -197,9 +197,9 @@ impl WorkArgs {
             joined = Box::pin(join(&admin, &self.group, &builder, self.exit_when_idle)) => joined?,
             _ = signals.next() => return Ok(()),
         };
-        let mut obstacles = Obstacles::new(&self.group);
-        obstacles.update(&details);
-        let mut watching = pin!(obstacles.watch(admin, &self.group));
+        let mut idle_warnings = IdleWarnings::new(&self.group);
+        idle_warnings.update(&details);
+        let mut watching = pin!(idle_warnings.watch(admin, &self.group));
         let mut state = WorkerState::default();
         if console.errors_are_terminal() {
             console.note(&format!("working on queue {}; Ctrl-C ends", self.group));

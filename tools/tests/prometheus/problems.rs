@@ -42,7 +42,7 @@ const WITHOUT_ENTRY: &[(&str, &str)] = &[
         "DiskLow ConnectionsNearLimit CertificateExpires GroupSeriesLeftOut",
     ),
     (
-        "the trouble of an application, which the diagnosis of its group shows",
+        "the problem of an application, which the diagnosis of its group shows",
         "GroupStuck GroupLagGrows GroupAbandoned GroupMissedRecords GroupBeyondEnd QueueJobsDie QueueLostRecords \
          QueueJobsWait QueueLocksExpire QueueLimited QueueStalled QueuePaused DeadLettersFail TransactionHoldsReaders",
     ),

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
 
+use super::blockers::{MoveBlocker, MoveBlockers};
 use super::capacity::{Capacity, is_repair};
 use super::fullness::Fullness;
 use super::measurements::Measurements;
-use super::obstacles::{MoveBlocker, Obstacles};
 use super::roster::Roster;
 use super::tally::CountByBroker;
 use crate::controller::{MoveAction, MoveOrder, MoveWait, check_finish, is_healthy};
@@ -54,7 +54,7 @@ pub(super) struct Decisions {
     pub(super) orders: Vec<MoveOrder>,
     /// The number of moves that have to wait for their turn.
     pub(super) queued: usize,
-    pub(super) obstacles: Obstacles,
+    pub(super) blockers: MoveBlockers,
 }
 
 /// A partition of the image.
@@ -375,7 +375,7 @@ impl<'a> Layout<'a> {
         match error {
             MoveStartError::Busy => self.decisions.queued += 1,
             MoveStartError::Blocked(it) => {
-                self.decisions.obstacles.add(reason, it, Some(entry.topic_partition()));
+                self.decisions.blockers.add(reason, it, Some(entry.topic_partition()));
             }
         }
     }

@@ -18,9 +18,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use thalweg_protocol::BrokerId;
 
+use super::blockers::MoveBlocker;
 use super::elections::{ELECTIONS_MAX, preferred_leader};
 use super::layout::{Layout, LayoutPartition};
-use super::obstacles::MoveBlocker;
 use super::tally::CountByBroker;
 use crate::controller::MoveAction;
 use crate::metadata::moves::MoveReason;
@@ -73,7 +73,7 @@ pub(super) fn even_out_leaders(layout: &mut Layout<'_>) -> bool {
     if handovers > 0 {
         layout.decisions.queued += handovers + total.excess(&brokers);
     } else if skew > 1 && layout.decisions.queued == 0 {
-        layout.decisions.obstacles.add(MoveReason::Balance, MoveBlocker::LeaderSkew(skew), None);
+        layout.decisions.blockers.add(MoveReason::Balance, MoveBlocker::LeaderSkew(skew), None);
     }
     handovers > 0
 }

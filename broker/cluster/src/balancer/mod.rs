@@ -33,6 +33,7 @@
 //! a minute at most. A change of a broker, a factor or a setting, a move, and a question about its
 //! state end that wait.
 
+mod blockers;
 mod candidates;
 mod capacity;
 mod elections;
@@ -40,7 +41,6 @@ mod fullness;
 mod layout;
 mod leaders;
 mod measurements;
-mod obstacles;
 mod oversight;
 mod pace;
 mod progress;

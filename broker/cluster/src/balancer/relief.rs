@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use thalweg_protocol::BrokerId;
 
+use super::blockers::{FullDiskCause, MoveBlocker};
 use super::candidates::Candidates;
 use super::layout::{Layout, LayoutPartition, MoveStartError};
-use super::obstacles::{FullDiskCause, MoveBlocker};
 use crate::controller::MoveAction;
 use crate::metadata::cluster_settings::Balance;
 use crate::metadata::image::Image;
@@ -117,7 +117,7 @@ impl OverfullDisk<'_> {
         let cause = cause.or((!awaits_move).then_some(FullDiskCause::NoRoom));
         if let Some(cause) = cause.filter(|_| !is_in_progress) {
             let blocker = MoveBlocker::FullDisk(broker, cause);
-            layout.decisions.obstacles.add(MoveReason::Disk, blocker, None);
+            layout.decisions.blockers.add(MoveReason::Disk, blocker, None);
         }
     }
 

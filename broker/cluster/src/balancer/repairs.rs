@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
 
+use super::blockers::MoveBlocker;
 use super::layout::{Layout, LayoutPartition, MoveStartError};
-use super::obstacles::MoveBlocker;
 use super::oversight::is_allowed;
 use crate::controller::{Rules, is_healthy};
 use crate::metadata::image::{PartitionEpoch, Replica};

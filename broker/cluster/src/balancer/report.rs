@@ -23,7 +23,7 @@ fields! {
         pub queued: u32,
         /// The reason why replicas and leaders are not evened out for now.
         pub pause: Option<String>,
-        pub obstacles: Vec<BlockedMove>,
+        pub blocked_moves: Vec<BlockedMove>,
         /// The bytes of all logs, for each broker with a recent usage report.
         pub log_bytes: Vec<(BrokerId, u64)>,
         /// The most replicas minus the fewest, among the brokers that are neither draining nor
@@ -50,10 +50,10 @@ fields! {
     pub struct BlockedMove {
         /// The rule that cannot act.
         pub reason: MoveReason,
-        /// Whether replicas are missing or a disk is filling up. Other obstacles only leave the
+        /// Whether replicas are missing or a disk is filling up. Other blockers only leave the
         /// cluster uneven.
         pub is_urgent: bool,
-        /// The number of affected partitions; 0 if the obstacle concerns brokers.
+        /// The number of affected partitions; 0 if the blocker concerns brokers.
         pub partitions: u32,
         /// The task, the cause and the remedy. Names no topic, because the reader may not have the
         /// right to see it.

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use thalweg_protocol::BrokerId;
 
+use super::blockers::MoveBlocker;
 use super::candidates::Candidates;
 use super::fullness::Fullness;
 use super::layout::{Layout, LayoutPartition, MoveStartError};
-use super::obstacles::MoveBlocker;
 use super::tally::CountByBroker;
 use crate::metadata::moves::MoveReason;
 
@@ -85,7 +85,7 @@ fn lighten(layout: &mut Layout<'_>, source: BrokerId) {
         let wanted = evening_bytes(layout, &candidates, source, fullness, Layout::keeps_racks);
         let Some((entry, _)) = candidates.take_nearest(wanted) else {
             if !has_moved {
-                layout.decisions.obstacles.add(
+                layout.decisions.blockers.add(
                     MoveReason::Balance,
                     MoveBlocker::Heavy(source),
                     None,
@@ -159,7 +159,7 @@ pub(super) fn even_out_replicas(layout: &mut Layout<'_>) {
         Evened::Done if skew > 1 && is_final => MoveBlocker::ReplicaSkew(skew),
         Evened::Done => return,
     };
-    layout.decisions.obstacles.add(MoveReason::Balance, blocker, None);
+    layout.decisions.blockers.add(MoveReason::Balance, blocker, None);
 }
 
 /// Moves replicas from the broker with the most to the broker with the fewest. Any replica evens

@@ -184,7 +184,7 @@ impl Balancer {
     fn is_idle(&self) -> bool {
         self.review_at.is_none()
             && self.report.queued == 0
-            && !self.report.obstacles.iter().any(|obstacle| obstacle.is_urgent)
+            && !self.report.blocked_moves.iter().any(|blocked_move| blocked_move.is_urgent)
     }
 
     fn plan(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
@@ -214,9 +214,9 @@ impl Balancer {
         self.report.replica_skew = saturated(layout.replicas.skew(&self.roster.sharers));
         self.report.leader_skew =
             saturated(layout.leaders.skew(&leaders::leading_brokers(&layout)));
-        let Decisions { orders, queued, obstacles } = layout.decisions;
+        let Decisions { orders, queued, blockers } = layout.decisions;
         self.report.queued = saturated(queued.max(orders.len() + rebuilds.len()));
-        self.report.obstacles = obstacles.describe(image, layout.capacity.marks);
+        self.report.blocked_moves = blockers.describe(image, layout.capacity.marks);
         self.anticipate_ends(image, &finished, now);
 
         let requests = requests(finished, orders, rebuilds, elected);
@@ -225,7 +225,7 @@ impl Balancer {
             Some(RETRY_AFTER)
         } else {
             let is_relieving = balance != Balance::Off && self.roster.needs_relief();
-            (is_relieving || obstacles.depend_on_space()).then_some(SPACE_REVIEWED_AFTER)
+            (is_relieving || blockers.depend_on_space()).then_some(SPACE_REVIEWED_AFTER)
         };
         self.review_at = review_after.map(|after| now.plus(after));
         self.planned = Some(image.clone());

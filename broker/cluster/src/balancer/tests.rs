@@ -279,8 +279,8 @@ impl World {
         self.count(topic, |partition, broker| partition.leader == broker)
     }
 
-    fn obstacles(&self) -> Vec<&str> {
-        self.balancer.report().obstacles.iter().map(|it| it.message.as_str()).collect()
+    fn blocked_moves(&self) -> Vec<&str> {
+        self.balancer.report().blocked_moves.iter().map(|it| it.message.as_str()).collect()
     }
 
     /// Lets the live brokers create their folders and catch up.

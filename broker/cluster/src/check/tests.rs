@@ -1,4 +1,4 @@
-//! Checks of a cluster with one partition, after each kind of trouble.
+//! Checks of a cluster with one partition, after each kind of fault.
 
 use std::sync::Arc;
 
@@ -172,16 +172,16 @@ fn outdated_metadata_never_passes() {
 
 #[test]
 fn unwell_broker_counts_neither_as_replica_nor_as_voter() {
-    type Trouble = fn(&mut Cluster);
-    let troubles: [(&str, Trouble); 4] = [
+    type Fault = fn(&mut Cluster);
+    let faults: [(&str, Fault); 4] = [
         ("broker-down", |it| it.broker(3).fenced = true),
         ("broker-stopping", |it| it.broker(3).stopping = true),
         ("broker-sick", |it| it.broker(3).troubled = vec![directory(3)]),
         ("broker-silent", |it| it.contact.silent = ids(&[3])),
     ];
-    for (code, trouble) in troubles {
+    for (code, fault) in faults {
         let mut cluster = Cluster::of_three();
-        trouble(&mut cluster);
+        fault(&mut cluster);
         assert_eq!(cluster.problems(None), [code]);
         assert_eq!(cluster.problems(Some(2)), ["no-majority", "below-min-isr", code]);
         assert_eq!(cluster.problems(Some(3)), NOTHING, "{code}: the broker itself may stop");

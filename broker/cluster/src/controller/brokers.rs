@@ -8,7 +8,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, Offset, 
 
 use super::partition_draft::PartitionDraft;
 use super::plan::ControllerPlan;
-use super::{Each, Refusal, Rules, coordinators, election, replicas, trouble};
+use super::{Each, Refusal, Rules, coordinators, election, replicas, unhealthy};
 use crate::metadata::field::fields;
 use crate::metadata::image::{Broker, Image, Replica};
 use crate::metadata::record::{
@@ -218,7 +218,7 @@ fn hand_over_duties(
             }
             let partition = draft.entry();
             // The picked replica is not healthy, so it does not count.
-            if partition.leader != broker && trouble::has_enough(now, topic, partition) {
+            if partition.leader != broker && unhealthy::has_enough(now, topic, partition) {
                 draft.fence(broker);
             }
         },

@@ -8,7 +8,7 @@ use thalweg_safeguards::defects::{Defect, planted};
 
 use super::partition_draft::PartitionDraft;
 use super::plan::ControllerPlan;
-use super::{Each, OFFSETS_TOPIC, Refusal, Rules, brokers, election, replicas, trouble};
+use super::{Each, OFFSETS_TOPIC, Refusal, Rules, brokers, election, replicas, unhealthy};
 use crate::metadata::field::{fields, variants};
 use crate::metadata::image::{Image, Partition, PartitionEpoch, Topic};
 use crate::metadata::record::MetadataRecord;
@@ -116,7 +116,7 @@ fn accept(image: &Image, topic: &Topic, asked: &IsrChange, draft: &mut Partition
     draft.settle(&joined);
     if !joined.is_empty() {
         election::improve(image, draft);
-        trouble::shed_troubled(image, topic, draft);
+        unhealthy::shed_troubled(image, topic, draft);
     }
 }
 
@@ -170,10 +170,10 @@ fn check_members(
     let joins = |member: &&IsrMember| !partition.isr.contains(&member.broker);
     for member in asked.members.iter().filter(joins) {
         check_incarnation(image, member)?;
-        let may_join = |replica| trouble::may_join_isr(image, topic, partition, replica);
+        let may_join = |replica| unhealthy::may_join_isr(image, topic, partition, replica);
         if !partition.replica(member.broker).is_some_and(may_join) {
             let reason =
-                "a new member is fenced, about to stop, sick, or has trouble with its disk";
+                "a new member is fenced, about to stop, sick, or has a problem with its disk";
             return Err(Refusal::Isr { partition: asked.partition, isr, reason });
         }
     }

@@ -87,11 +87,11 @@ impl<'a> MergedTopics<'a> {
         let deleted = deleted.ok_or(Refusal::NotInTrash { id })?;
         let newer = find_deletable(image, &TopicSelector::Id { id: newer })?;
         let topics = Self { image, deleted, newer };
-        topics.obstacle().map_or(Ok(()), |reason| Err(topics.refuse(&reason)))?;
+        topics.blocker().map_or(Ok(()), |reason| Err(topics.refuse(&reason)))?;
         Ok(topics)
     }
 
-    fn obstacle(&self) -> Option<String> {
+    fn blocker(&self) -> Option<String> {
         let Self { image, deleted, newer } = *self;
         let had = deleted.partitions.len();
         let has = newer.partitions.len();

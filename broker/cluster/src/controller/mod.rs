@@ -44,7 +44,7 @@ mod topic_rules;
 mod topic_settings;
 mod topics;
 mod trash;
-mod trouble;
+mod unhealthy;
 mod versions;
 mod voters;
 
@@ -72,7 +72,7 @@ pub use topic_requests::{
 };
 pub use topic_settings::TopicSettings;
 pub use trash::{Deletion, RestoreOrder};
-pub use trouble::may_join_isr;
+pub use unhealthy::may_join_isr;
 pub use versions::{UpgradeTimer, check_upgrade};
 pub use voters::VoterSelection;
 
@@ -103,6 +103,6 @@ pub(crate) use space_stops::report_space_stops;
 pub(crate) use topic_rules::breaches;
 pub(crate) use topics::{FactorChange, alter, create, delete};
 pub(crate) use trash::{purge, put_into_trash, remove_expiries, restore_within_rules};
-pub(crate) use trouble::report_sickness;
+pub(crate) use unhealthy::report_sickness;
 pub(crate) use versions::upgrade;
 pub(crate) use voters::choose_voters;

@@ -52,7 +52,7 @@ impl fmt::Display for MoveWait {
             Self::NoLeader => f.write_str("the partition has no leader"),
             Self::Copying { broker } => write!(f, "broker {broker} is not in sync yet"),
             Self::Unhealthy { broker } => {
-                write!(f, "broker {broker} is down, stopping, or has trouble with its disk")
+                write!(f, "broker {broker} is down, stopping, or has a problem with its disk")
             }
             Self::TooFewInSync { has, needed } => {
                 write!(f, "only {has} of {needed} replicas that remain are in sync and healthy")

@@ -35,7 +35,7 @@ const FAILED_PROBES_MAX: u32 = 3;
 /// single broker may have a fault of its own.
 const COMPLAINTS_MAX: usize = 2;
 
-/// Trouble with directories that begins on two brokers within this time has a common cause, such as
+/// Failures of directories that begin on two brokers within this time have a common cause, such as
 /// shared storage.
 const COMMON_WITHIN: Duration = Duration::from_secs(5);
 
@@ -80,9 +80,9 @@ struct SyncReport {
 struct History {
     /// The epoch of its registration, while it is neither fenced nor stopping.
     running: Option<BrokerEpoch>,
-    has_trouble: bool,
-    /// When the last trouble with its directories began.
-    trouble_began: Option<Duration>,
+    has_disk_failure: bool,
+    /// When the last failure of its directories began.
+    disk_failure_began: Option<Duration>,
     /// When it last reported a disk that is full, or nearly full.
     last_full: Option<Duration>,
     last_outage: Option<Duration>,
@@ -113,12 +113,12 @@ impl Quarantine {
         Self { duration, histories: BTreeMap::new() }
     }
 
-    /// Counts the outages of brokers. `has_trouble`: the broker itself reports an unusable, full or
-    /// hanging directory.
+    /// Counts the outages of brokers. `has_disk_failure`: the broker itself reports an unusable,
+    /// full or hanging directory.
     pub(super) fn follow(
         &mut self,
         image: &Image,
-        has_trouble: impl Fn(BrokerId) -> bool,
+        has_disk_failure: impl Fn(BrokerId) -> bool,
         now: Duration,
     ) {
         self.histories.retain(|id, _| image.broker(*id).is_some());
@@ -131,19 +131,21 @@ impl Quarantine {
             });
             history.follow(broker, now);
             history.complaints.retain(|by, _| image.broker(*by).is_some_and(|it| !it.fenced));
-            self.follow_trouble(broker.id, has_trouble(broker.id), now);
+            self.follow_disk_failure(broker.id, has_disk_failure(broker.id), now);
         }
     }
 
-    /// Counts trouble with directories as an outage when it ends, because only then is it known
+    /// Counts a directory's failure as an outage when it ends, because only then is it known
     /// whether others shared it.
-    fn follow_trouble(&mut self, broker: BrokerId, has_trouble: bool, now: Duration) {
+    fn follow_disk_failure(&mut self, broker: BrokerId, has_disk_failure: bool, now: Duration) {
         let Some(history) = self.histories.get_mut(&broker) else { return };
-        let had_trouble = std::mem::replace(&mut history.has_trouble, has_trouble);
-        if has_trouble && !had_trouble {
-            history.trouble_began = Some(now);
+        let had_disk_failure = std::mem::replace(&mut history.has_disk_failure, has_disk_failure);
+        if has_disk_failure && !had_disk_failure {
+            history.disk_failure_began = Some(now);
         }
-        let Some(began) = history.trouble_began.filter(|_| had_trouble && !has_trouble) else {
+        let Some(began) =
+            history.disk_failure_began.filter(|_| had_disk_failure && !has_disk_failure)
+        else {
             return;
         };
         // A full disk has its own problem and remedy, and works again as soon as it has space.
@@ -151,9 +153,9 @@ impl Quarantine {
             return;
         }
         let shares = |other: &&History| {
-            other.trouble_began.is_some_and(|theirs| theirs + COMMON_WITHIN >= began)
+            other.disk_failure_began.is_some_and(|theirs| theirs + COMMON_WITHIN >= began)
         };
-        // The count includes this broker, so 1 means that no other broker shared the trouble.
+        // The count includes this broker, so 1 means that no other broker shared the failure.
         if self.histories.values().filter(shares).count() == 1 {
             self.histories.entry(broker).and_modify(|history| history.count_outage(now));
         }
@@ -256,9 +258,9 @@ impl History {
         }
         self.running = running;
         if broker.fenced {
-            // The same outage must not count again when the trouble ends with this start.
+            // The same outage must not count again when the failure ends with this start.
             self.failed_probes = 0;
-            self.trouble_began = None;
+            self.disk_failure_began = None;
             self.complaints.clear();
         }
     }
@@ -269,7 +271,7 @@ impl History {
     }
 
     const fn is_serving(&self) -> bool {
-        self.running.is_some() && !self.has_trouble
+        self.running.is_some() && !self.has_disk_failure
     }
 
     fn is_unreachable(&self) -> bool {

@@ -201,7 +201,7 @@ fn silent_probe_after_session_means_dead() {
 }
 
 #[test]
-fn directory_trouble_is_reported_once() {
+fn failing_directory_is_reported_once() {
     let mut world = World::of(2);
     let report = |world: &World, offline: &[DirectoryId], troubled: &[DirectoryId]| {
         let broker_epoch = world.image.broker(id(2)).unwrap().epoch;

@@ -132,8 +132,8 @@ fn show(report: &BalanceReport, metrics: &BalanceMetrics) {
     metrics.waiting.set(report.waiting);
     metrics.queued.set(report.queued);
     metrics.bytes_left.set(amount(report.bytes_left));
-    let urgent = report.obstacles.iter().filter(|obstacle| obstacle.is_urgent);
-    metrics.obstacles.set(amount(urgent.count() as u64));
+    let urgent = report.blocked_moves.iter().filter(|blocked_move| blocked_move.is_urgent);
+    metrics.blocked_moves.set(amount(urgent.count() as u64));
     metrics.replica_skew.set(report.replica_skew);
     metrics.leader_skew.set(report.leader_skew);
 }
@@ -142,8 +142,9 @@ fn show(report: &BalanceReport, metrics: &BalanceMetrics) {
 #[derive(Debug, Default)]
 struct Logged {
     is_moving: bool,
-    urgent_obstacles: usize,
-    /// Runs while there are more obstacles. They are usual for a moment when brokers come or go.
+    urgent_blocked_moves: usize,
+    /// Runs while there are more blocked moves. They are usual for a moment when brokers come or
+    /// go.
     outage: Outage,
 }
 
@@ -157,18 +158,18 @@ impl Logged {
             (true, false) => tracing::info!("all moves of replicas have ended"),
             _ => {}
         }
-        let urgent = report.obstacles.iter().filter(|obstacle| obstacle.is_urgent);
-        let urgent_obstacles = urgent.clone().count();
+        let urgent = report.blocked_moves.iter().filter(|blocked_move| blocked_move.is_urgent);
+        let urgent_blocked_moves = urgent.clone().count();
         self.is_moving = is_moving;
-        if urgent_obstacles > self.urgent_obstacles {
+        if urgent_blocked_moves > self.urgent_blocked_moves {
             if !self.outage.failed() {
                 return;
             }
-            for obstacle in urgent {
-                tracing::warn!("the balancer {}", obstacle.message);
+            for blocked_move in urgent {
+                tracing::warn!("the balancer {}", blocked_move.message);
             }
         }
         self.outage.end();
-        self.urgent_obstacles = urgent_obstacles;
+        self.urgent_blocked_moves = urgent_blocked_moves;
     }
 }

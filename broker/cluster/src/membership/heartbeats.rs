@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
-use thalweg_protocol::{BrokerId, DirectoryId};
+use thalweg_protocol::BrokerId;
 use thalweg_runtime::{Clock, Monotonic, Outage};
 use thalweg_safeguards::MutexExt;
 use tokio::sync::watch;
@@ -19,16 +19,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::handle::MetadataHandle;
 use crate::lease::{BrokerStatus, Lease};
-use crate::liveness::HEARTBEAT_INTERVAL;
+use crate::liveness::{FailingDirectories, HEARTBEAT_INTERVAL};
 use crate::metadata::entry_id::MetadataIndex;
 use crate::peers::{ClusterCall, ClusterReply, ControllerLink, Heartbeat};
 
 /// The timeout of a heartbeat. Its response needs two round trips, and may wait for a change to be
 /// committed. A connection to a silent controller ends sooner.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
-
-/// Unusable directories, and those that are full or slow.
-pub type DirectoryTrouble = (Vec<DirectoryId>, Vec<DirectoryId>);
 
 pub struct HeartbeatsOptions {
     pub broker: BrokerId,
@@ -37,7 +34,7 @@ pub struct HeartbeatsOptions {
     pub metadata: MetadataHandle,
     pub controller: Arc<dyn ControllerLink>,
     /// Returns the state of the log directories.
-    pub directories: Box<dyn Fn() -> DirectoryTrouble + Send + Sync>,
+    pub directories: Box<dyn Fn() -> FailingDirectories + Send + Sync>,
     /// The index of the last image that was applied to this broker's replicas.
     pub image_applied: watch::Receiver<u64>,
     pub clock: Arc<dyn Clock>,
@@ -156,7 +153,7 @@ impl Heartbeats {
 
     async fn beat(&self) {
         let options = &self.options;
-        let (offline, troubled) = (options.directories)();
+        let FailingDirectories { offline, troubled } = (options.directories)();
         let heartbeat = Heartbeat {
             broker: options.broker,
             incarnation: options.incarnation,

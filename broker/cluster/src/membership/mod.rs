@@ -24,7 +24,7 @@ pub use balancing::balance_cluster;
 pub use checking::ClusterChecker;
 pub use copying::copy_metadata;
 pub use downtime::Downtimes;
-pub use heartbeats::{DirectoryTrouble, Heartbeats, HeartbeatsOptions};
+pub use heartbeats::{Heartbeats, HeartbeatsOptions};
 pub use inquiry::{OtherController, find_other_controller, find_unreachable, read_clocks};
 pub use joining::{JoinError, JoinOptions, find_controller, join_cluster, register_voter};
 pub use presence::{Presence, Reports};

@@ -14,7 +14,7 @@ variants! {
         Unreachable = 1,
         /// Its syncs take much longer than those of the other brokers.
         SlowDisk = 2,
-        /// It was fenced repeatedly without a clean stop, or its disk had trouble repeatedly.
+        /// It was fenced repeatedly without a clean stop, or its disk has failed repeatedly.
         Flapping = 3,
     }
 }

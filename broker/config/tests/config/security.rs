@@ -29,7 +29,7 @@ fn certificate_alone_requires_tls() {
 
 #[test]
 fn http_api_is_on_no_network_by_default() {
-    for (settings, obstacle) in [
+    for (settings, reason) in [
         ("", None),
         ("listeners = ['localhost:1', '[::1]:2']", None),
         ("http_address = '0.0.0.0:9644'", Some("0.0.0.0:9644")),
@@ -39,8 +39,8 @@ fn http_api_is_on_no_network_by_default() {
         ("http_api = 'off'", Some("\"off\"")),
     ] {
         let refusal = load(&file(settings)).http_api_refusal();
-        assert_eq!(refusal.is_some(), obstacle.is_some(), "{settings}: {refusal:?}");
-        assert!(refusal.unwrap_or_default().contains(obstacle.unwrap_or_default()), "{settings}");
+        assert_eq!(refusal.is_some(), reason.is_some(), "{settings}: {refusal:?}");
+        assert!(refusal.unwrap_or_default().contains(reason.unwrap_or_default()), "{settings}");
     }
     let error = BrokerConfig::load(&file("http_hosts = ['a.test:443']")).unwrap_err();
     assert!(error.to_string().contains("without scheme, port"), "{error}");

@@ -59,7 +59,7 @@ pub(super) fn as_guest<'a>(
     context: &GroupContext<'_>,
 ) -> Result<(StoredMember, &'a Bytes), &'static str> {
     const NO_CONSUMER: &str = "a classic member is no consumer of valid topics";
-    if !context.has_version_7 {
+    if !context.has_maintenance {
         return Err("the cluster's metadata version is below 7");
     }
     let chosen = chosen.and_then(|name| member.protocol(name)).or(member.protocols.first());

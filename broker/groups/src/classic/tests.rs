@@ -68,7 +68,7 @@ const CONTEXT: GroupContext<'static> = GroupContext {
     has_current_lease: true,
     is_upgraded: true,
     has_queues: true,
-    has_version_7: true,
+    has_maintenance: true,
 };
 
 fn first_join(number: usize) -> JoinGroup {

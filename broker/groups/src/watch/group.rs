@@ -20,7 +20,7 @@ const FIRST_INTERVAL_MAX: Duration = Duration::from_hours(1);
 /// Covers the time between two observations, and a commit that is a little late.
 const SLACK: Duration = Duration::from_secs(10);
 
-/// The least time without progress that counts as trouble, even for a group that commits often.
+/// The least time without progress that is a problem, even for a group that commits often.
 const STALL_MIN: Duration = Duration::from_secs(40);
 
 /// The same for a queue, whose jobs differ more in length.

@@ -636,7 +636,7 @@ impl Partition {
         self.deleted.store(true, Ordering::Release);
         let closed = self.close();
         self.reader.discard();
-        self.dir().troubled_logs().remove(self.topic_partition);
+        self.dir().faulty_logs().remove(self.topic_partition);
         closed
     }
 
@@ -688,7 +688,7 @@ impl Partition {
             tracing::error!(partition = %self, "the replica is offline: {reason}");
             reason
         });
-        self.dir().troubled_logs().insert(self.topic_partition);
+        self.dir().faulty_logs().insert(self.topic_partition);
         self.role.stop_leading();
         self.waiters.fail();
         PartitionError::Offline { name: self.to_string(), reason: reason.clone() }

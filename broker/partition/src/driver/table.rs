@@ -313,9 +313,9 @@ impl PartitionTable {
     }
 
     /// The open replicas that have had damage, or that are stopped. Visits no others.
-    pub fn troubled(&self) -> Vec<Arc<Partition>> {
+    pub fn faulty(&self) -> Vec<Arc<Partition>> {
         let dirs = self.directories.iter().map(|directory| directory.dir());
-        let listed: BTreeSet<_> = dirs.flat_map(|dir| dir.troubled_logs().all()).collect();
+        let listed: BTreeSet<_> = dirs.flat_map(|dir| dir.faulty_logs().all()).collect();
         listed.into_iter().filter_map(|topic_partition| self.get(topic_partition).ok()).collect()
     }
 

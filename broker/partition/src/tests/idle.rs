@@ -68,18 +68,18 @@ fn leader_is_idle_while_a_follower_is_fenced() {
 }
 
 #[test]
-fn only_damaged_and_offline_replicas_are_troubled() {
+fn only_damaged_and_offline_replicas_are_faulty() {
     let (leader, _) = pair(ReplicaDurability::Synced);
     let table = table_of(&leader);
     let other = leader.sole_replica(ReplicaDurability::Synced);
     table.insert(Arc::clone(&other));
     drop(leader.append_value(0, &vec![7; 100_000]).unwrap());
-    assert!(table.troubled().is_empty());
+    assert!(table.faulty().is_empty());
 
     let reader = leader.partition.reader();
     leader.disk.flip_bit(&reader.folder().join(format!("{:020}.log", 0)), 18, 0).unwrap();
     assert!(reader.is_damaged_at(Offset::ZERO).unwrap());
-    assert_eq!(table.troubled().len(), 1);
+    assert_eq!(table.faulty().len(), 1);
     drop(other.poisoned());
-    assert_eq!(table.troubled().len(), 2);
+    assert_eq!(table.faulty().len(), 2);
 }

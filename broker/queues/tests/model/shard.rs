@@ -147,7 +147,7 @@ impl Metadata {
             has_current_lease: true,
             is_upgraded: true,
             has_queues: true,
-            has_version_7: true,
+            has_maintenance: true,
             uncertainty_ms: Some(0),
         }
     }

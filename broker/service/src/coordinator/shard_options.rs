@@ -85,7 +85,7 @@ impl ShardOptions {
             transactional_ids_elsewhere: elsewhere.transactional_ids,
             save_bytes_elsewhere: elsewhere.save_bytes,
             has_queues: topics.image.metadata_version() >= QUEUES_SINCE,
-            has_version_7: topics.image.metadata_version() >= MAINTENANCE_SINCE,
+            has_maintenance: topics.image.metadata_version() >= MAINTENANCE_SINCE,
             other_shards: Some(shares),
             user: None,
             is_upgraded: topics.image.metadata_version() >= OPERATIONS_SINCE,

@@ -55,7 +55,7 @@ fn advice(
     may_be_damaged: bool,
     beyond: &SourceSearchOutcome,
 ) -> String {
-    let obstacle = match beyond {
+    let reason = match beyond {
         _ if may_be_damaged => "This replica is damaged, or its last batch is not confirmed",
         SourceSearchOutcome::Found { .. } => "The leader has more records than this replica",
         SourceSearchOutcome::Unknown { .. } => "The leader may have more records than this replica",
@@ -68,7 +68,7 @@ fn advice(
         }
     };
     format!(
-        "{obstacle}, so keep the leader: stop this broker, move the partition's folder away, start \
+        "{reason}, so keep the leader: stop this broker, move the partition's folder away, start \
          the broker, and run `thalweg cluster rebuild {broker}`. `thalweg log dump --records` shows \
          the records in the moved folder, so that you can send those again that the leader lacks"
     )

@@ -41,7 +41,7 @@ use self::attempt::{Attempted, GRACE_ATTEMPTS, RepairAttempt, Repairer};
 use super::fetcher_options::FetcherOptions;
 use super::fetchers::FollowerReports;
 
-/// The interval at which troubled logs are examined, and the first pause between two attempts.
+/// The interval at which faulty logs are examined, and the first pause between two attempts.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The longest pause between two attempts.
@@ -128,10 +128,10 @@ impl Healer {
         assert_eq!(running_cases, self.running.len(), "each running case has one job");
     }
 
-    /// The troubled replicas, and those with a case: a rebuilt replica may still have a case.
+    /// The faulty replicas, and those with a case: a rebuilt replica may still have a case.
     fn candidates(&self) -> Vec<Arc<Partition>> {
         let table = &self.repairer.options.table;
-        let mut candidates = table.troubled();
+        let mut candidates = table.faulty();
         candidates.retain(|partition| !self.cases.contains_key(&partition.topic_partition()));
         candidates.extend(
             self.cases.keys().filter_map(|topic_partition| table.get(*topic_partition).ok()),

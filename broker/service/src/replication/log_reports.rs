@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_cluster::{
-    Broker, DirectoryTrouble, Image, Partition as PartitionEntry, ReplicaReport, Topic,
+    Broker, FailingDirectories, Image, Partition as PartitionEntry, ReplicaReport, Topic,
 };
 use thalweg_partition::{Partition, PartitionTable};
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
@@ -95,11 +95,11 @@ impl LogReports {
 
 /// The registered log directories that are missing or offline, and those that are full or hang.
 /// With `all_hang`, the whole broker is stuck, so every directory counts as hanging.
-pub fn directory_trouble(
+pub fn failing_directories(
     table: &PartitionTable,
     known: &Broker,
     all_hang: bool,
-) -> DirectoryTrouble {
+) -> FailingDirectories {
     let mut offline = Vec::new();
     let mut troubled = Vec::new();
     for id in &known.directories {
@@ -110,7 +110,7 @@ pub fn directory_trouble(
             Some(_) => {}
         }
     }
-    (offline, troubled)
+    FailingDirectories { offline, troubled }
 }
 
 /// Whether committed or synced records may be missing at the end of the log. The signs are:

@@ -26,7 +26,7 @@
 //! A replica gets a tick every half second, from which a leader learns that a follower lags. The
 //! ticks end when time alone can change nothing, and resume with the next input
 //! (`broker/partition/src/driver/ticks.rs`). The healer examines only the logs that have had damage
-//! or another fault since they were opened (`broker/storage/src/segment/troubled.rs`).
+//! or another fault since they were opened (`broker/storage/src/segment/faulty.rs`).
 
 mod after_restart;
 mod assignment;
@@ -76,7 +76,7 @@ pub use footprints::{TopicFootprint, measure_footprints};
 pub use isr_reporter::{IsrBatch, IsrReporter, isr_changes};
 pub use leader_sessions::{LeaderSessions, OlderIncarnation, OpenFetch, Reads, Started};
 pub use leaders::Leaders;
-pub use log_reports::{LogReports, directory_trouble};
+pub use log_reports::{LogReports, failing_directories};
 pub(crate) use lost_replicas::leaders_without_log;
 pub use lost_replicas::{is_lost_replica, lost_replicas, replicas_on_former_disks};
 pub use messages::{

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use thalweg_cluster::{
-    Broker, BrokerStatus, ControllerService, DirectoryTrouble, HEARTBEAT_INTERVAL, Heartbeats,
+    Broker, BrokerStatus, ControllerService, FailingDirectories, HEARTBEAT_INTERVAL, Heartbeats,
     Image, MetadataHandle, MetadataIndex, OPERATIONS_SINCE, OtherController, find_other_controller,
 };
 use thalweg_metrics::HealthMetrics;
@@ -17,7 +17,7 @@ use thalweg_partition::{PartitionTable, UncertainPartitions};
 use thalweg_problems::Readiness;
 use thalweg_protocol::TopicPartition;
 use thalweg_runtime::{Clock, Monotonic};
-use thalweg_service::replication::{LeaderSessions, directory_trouble};
+use thalweg_service::replication::{LeaderSessions, failing_directories};
 use tokio::sync::watch;
 
 use super::diagnosis::{Diagnosis, Symptoms, UncertaintyScope, UnreadyReason};
@@ -28,7 +28,7 @@ use crate::server::client_gate::ClientGate;
 /// controller.
 const SLOW_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The time in which a controller that answers removes trouble from the image, once the broker no
+/// The time in which a controller that answers clears a troubled directory, once the broker no
 /// longer reports it.
 const WITHDRAWAL_MAX: Duration = Duration::from_secs(5);
 
@@ -55,9 +55,9 @@ impl Vitals {
 
     /// All directories count as hanging if no thread serves clients, or if the broker cannot follow
     /// the metadata.
-    pub(in crate::server) fn directory_trouble(&self, known: &Broker) -> DirectoryTrouble {
+    pub(in crate::server) fn failing_directories(&self, known: &Broker) -> FailingDirectories {
         let all_hang = self.data.is_blocked() || self.is_stuck.load(Ordering::Relaxed);
-        directory_trouble(&self.table, known, all_hang)
+        failing_directories(&self.table, known, all_hang)
     }
 
     /// A directory that hangs, and for how long.
@@ -166,9 +166,9 @@ impl Monitor {
         if image.metadata_version() >= OPERATIONS_SINCE {
             return known.sickness.map(|sickness| UnreadyReason::Quarantine(Some(sickness)));
         }
-        // An older version shows a quarantine only as trouble that this broker has not reported
-        // recently.
-        if !self.vitals.directory_trouble(known).1.is_empty() {
+        // An older version shows a quarantine only as troubled directories that this broker has not
+        // reported recently.
+        if !self.vitals.failing_directories(known).troubled.is_empty() {
             memory.troubled = now;
         }
         let is_imposed =

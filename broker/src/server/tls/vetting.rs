@@ -1,8 +1,8 @@
 //! Finds out whether clients would accept a certificate, before a port or a call to another broker
 //! uses it.
 //!
-//! A start only warns of a flaw, because clients may have other CAs and names than the settings
-//! show. A reload refuses a flaw that the certificate in use does not have: clients accept that
+//! A start only warns of a problem, because clients may have other CAs and names than the settings
+//! show. A reload refuses a problem that the certificate in use does not have: clients accept that
 //! certificate, and they would be locked out.
 //!
 //! Without `tls.ca_file` a private CA cannot be verified, so a reload refuses a chain that ends at
@@ -33,7 +33,7 @@ pub(super) struct Vetting {
     is_of_listener: bool,
     /// Set if other brokers verify the certificate as that of a client.
     client_cas: Option<TrustFile>,
-    /// Only one user of a certificate logs its flaws.
+    /// Only one user of a certificate logs its problems.
     warns: bool,
 }
 
@@ -41,25 +41,25 @@ pub(super) struct Vetting {
 #[derive(Debug)]
 pub(super) struct Vetted {
     pub(super) identity: Identity,
-    /// The flaws at the time of its load.
-    flaws: Vec<CertificateProblem>,
+    /// The problems at the time of its load.
+    problems: Vec<CertificateProblem>,
 }
 
 impl Vetted {
     fn is_untrusted(&self) -> bool {
-        self.flaws.iter().any(|flaw| flaw.kind == FlawKind::Untrusted)
+        self.problems.iter().any(|problem| problem.kind == CertificateProblemKind::Untrusted)
     }
 }
 
 #[derive(Debug)]
 struct CertificateProblem {
-    kind: FlawKind,
+    kind: CertificateProblemKind,
     /// The cause and the remedy.
     text: String,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum FlawKind {
+enum CertificateProblemKind {
     LacksAdvertisedHost(String),
     LacksHttpHost(String),
     Untrusted,
@@ -117,7 +117,7 @@ impl Vetting {
         let authorities = self.read_authorities();
         let identity = self.within_dates(identity, &authorities, now)?;
         identity.check_for_server().map_err(TlsError::of_identity)?;
-        let vetted = Vetted { flaws: self.flaws(&identity, &authorities, now), identity };
+        let vetted = Vetted { problems: self.problems(&identity, &authorities, now), identity };
         // No client accepts an expired certificate, so nothing is worse.
         if let Some(in_use) = in_use.filter(|in_use| now <= in_use.identity.certificate().expires())
         {
@@ -128,10 +128,12 @@ impl Vetting {
                 return Err(TlsError::of_identity(FileError { file, problem }));
             }
         }
-        for flaw in
-            vetted.flaws.iter().filter(|flaw| !matches!(flaw.kind, FlawKind::LacksHttpHost(_)))
+        for problem in vetted
+            .problems
+            .iter()
+            .filter(|problem| !matches!(problem.kind, CertificateProblemKind::LacksHttpHost(_)))
         {
-            self.warn(&format!("clients may refuse this certificate: {}", flaw.text));
+            self.warn(&format!("clients may refuse this certificate: {}", problem.text));
         }
         Ok(vetted)
     }
@@ -174,29 +176,32 @@ impl Vetting {
         Ok(rest)
     }
 
-    fn flaws(
+    fn problems(
         &self,
         identity: &Identity,
         authorities: &Authorities,
         now: SystemTime,
     ) -> Vec<CertificateProblem> {
-        let mut flaws = Vec::new();
+        let mut problems = Vec::new();
         let certificate = identity.certificate();
         let names = certificate.names().join(", ");
         let names = names.escape_debug();
         for host in self.advertised.iter().filter(|host| !certificate.covers(host)) {
             let text = format!("it is for {names}, but not for the advertised host {host}");
-            flaws.push(CertificateProblem {
-                kind: FlawKind::LacksAdvertisedHost(host.clone()),
+            problems.push(CertificateProblem {
+                kind: CertificateProblemKind::LacksAdvertisedHost(host.clone()),
                 text,
             });
         }
         for host in self.http_hosts.iter().filter(|host| !certificate.covers(host)) {
             let text = format!("it is for {names}, but not for {host}, a host of the HTTP port");
-            flaws.push(CertificateProblem { kind: FlawKind::LacksHttpHost(host.clone()), text });
+            problems.push(CertificateProblem {
+                kind: CertificateProblemKind::LacksHttpHost(host.clone()),
+                text,
+            });
         }
         if let Some(text) = self.why_untrusted(identity, &authorities.for_servers, now) {
-            flaws.push(CertificateProblem { kind: FlawKind::Untrusted, text });
+            problems.push(CertificateProblem { kind: CertificateProblemKind::Untrusted, text });
         }
         if let Some(verifier) = &authorities.for_clients
             && let Err(error) = verifier.verify(identity.chain(), now)
@@ -204,9 +209,10 @@ impl Vetting {
             let text = format!(
                 "tls.mode is \"mutual\", and other brokers with this tls.client_ca_file would report \"{error}\""
             );
-            flaws.push(CertificateProblem { kind: FlawKind::UntrustedAsClient, text });
+            problems
+                .push(CertificateProblem { kind: CertificateProblemKind::UntrustedAsClient, text });
         }
-        flaws
+        problems
     }
 
     /// The reason why none of `trusts` verifies the chain, if so.
@@ -240,12 +246,14 @@ impl Vetting {
         now: SystemTime,
     ) -> Vec<String> {
         // The CAs may have changed since the load, for better or for worse.
-        let present = self.flaws(&in_use.identity, authorities, now);
-        let is_old = |flaw: &CertificateProblem| {
-            [&in_use.flaws, &present].iter().all(|old| old.iter().any(|it| it.kind == flaw.kind))
+        let present = self.problems(&in_use.identity, authorities, now);
+        let is_old = |problem: &CertificateProblem| {
+            [&in_use.problems, &present]
+                .iter()
+                .all(|old| old.iter().any(|it| it.kind == problem.kind))
         };
-        let added = new.flaws.iter().filter(|flaw| !is_old(flaw));
-        let regressions: Vec<_> = added.map(|flaw| flaw.text.clone()).collect();
+        let added = new.problems.iter().filter(|problem| !is_old(problem));
+        let regressions: Vec<_> = added.map(|problem| problem.text.clone()).collect();
         if !regressions.is_empty() {
             return regressions;
         }

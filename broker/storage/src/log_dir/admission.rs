@@ -2,7 +2,7 @@
 //! mark.
 //!
 //! The *clean mark* is a file that a clean stop leaves, and that must be removed before the first
-//! change. The *gate* (`state.rs`) has one flag for each obstacle to a write: `MARKED`, `FULL` and
+//! change. The *gate* (`state.rs`) has one flag for each blocker of a write: `MARKED`, `FULL` and
 //! `OFFLINE`. The *reserve* (`reserve.rs`) is a file whose blocks are released for checkpoints and
 //! deletions on a full disk. A write with a *priority* (`priority.rs`) may pass the flag `FULL`.
 

@@ -29,7 +29,7 @@ use crate::journal::{
     one_by_one,
 };
 use crate::open_files::OpenFiles;
-use crate::segment::{DeletedFiles, RecentBudget, TroubledLogs};
+use crate::segment::{DeletedFiles, FaultyLogs, RecentBudget};
 use crate::state::FolderName;
 use crate::state::checkpoint::CheckpointError;
 use crate::sync::FolderNames;
@@ -73,7 +73,7 @@ pub struct LogDir {
     pub(super) mark: Mutex<()>,
     pub(super) reserve: Reserve,
     deleted: Arc<DeletedFiles>,
-    troubled: Arc<TroubledLogs>,
+    faulty: Arc<FaultyLogs>,
     appended: AppendedBytes,
     recent_budget: OnceLock<Arc<RecentBudget>>,
     /// Whether the names of folders are on stable storage.
@@ -181,7 +181,7 @@ impl LogDir {
             is_new,
             ignored,
             deleted: Arc::default(),
-            troubled: Arc::default(),
+            faulty: Arc::default(),
             appended: AppendedBytes::default(),
             recent_budget: OnceLock::new(),
             folder_names: FolderNames::default(),
@@ -228,8 +228,8 @@ impl LogDir {
         &self.appended
     }
 
-    pub const fn troubled_logs(&self) -> &Arc<TroubledLogs> {
-        &self.troubled
+    pub const fn faulty_logs(&self) -> &Arc<FaultyLogs> {
+        &self.faulty
     }
 
     pub(crate) const fn deleted_files(&self) -> &Arc<DeletedFiles> {

@@ -67,7 +67,7 @@ impl Opening {
             partition,
             path: folder,
             deleted: Arc::clone(dir.deleted_files()),
-            troubled: Arc::clone(dir.troubled_logs()),
+            faulty: Arc::clone(dir.faulty_logs()),
             has_had_damage: AtomicBool::new(false),
         });
         let failed = |error| not_recovered(dir, &partition_dir.path, error);

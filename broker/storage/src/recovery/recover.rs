@@ -235,7 +235,7 @@ impl<'a> Recovery<'a> {
     ) -> io::Result<Stopped> {
         loop {
             let Some(damage) = self.next_damage(at)? else { continue };
-            let WalkObstacle { bad, damage: DamageStart { from: expected, position } } = damage;
+            let WalkStop { bad, damage: DamageStart { from: expected, position } } = damage;
             let good = if bad { self.good_after(at, position, expected)? } else { None };
             let next_good_offset = good.map(|good| good.header.base_offset);
             let case = self.case(file_index, at, expected, bad, next_good_offset)?;
@@ -254,27 +254,27 @@ impl<'a> Recovery<'a> {
     }
 
     /// Takes one step of the walk. Returns `None` if the log continues, otherwise the damage.
-    fn next_damage(&mut self, at: &mut SegmentRecovery<'_>) -> io::Result<Option<WalkObstacle>> {
+    fn next_damage(&mut self, at: &mut SegmentRecovery<'_>) -> io::Result<Option<WalkStop>> {
         let here = DamageStart { from: at.walk.expected(), position: at.walk.position() };
-        let obstacle = |bad, damage| Ok(Some(WalkObstacle { bad, damage }));
+        let stop = |bad, damage| Ok(Some(WalkStop { bad, damage }));
         match at.walk.step()? {
             // Truncated earlier: the next segment has the valid batches of these offsets.
             WalkStep::Batch(found)
                 if at.next.is_some_and(|next| found.header.base_offset >= next) =>
             {
-                obstacle(false, here)
+                stop(false, here)
             }
             WalkStep::Batch(found) => {
                 let overlaps = at.next.is_some_and(|next| found.header.last_offset() >= next);
-                if !overlaps && self.accept(at, &found)? { Ok(None) } else { obstacle(true, here) }
+                if !overlaps && self.accept(at, &found)? { Ok(None) } else { stop(true, here) }
             }
-            WalkStep::Bad => obstacle(true, damage_at(&at.walk)?),
+            WalkStep::Bad => stop(true, damage_at(&at.walk)?),
             // If the last batch has a damaged last offset, there seems to be a gap after it.
             WalkStep::End if at.next.unwrap_or(self.point) != here.from => {
                 let damage = damage_at(&at.walk)?;
-                obstacle(damage.position != here.position, damage)
+                stop(damage.position != here.position, damage)
             }
-            WalkStep::End => obstacle(false, here),
+            WalkStep::End => stop(false, here),
         }
     }
 
@@ -430,7 +430,7 @@ fn lost_range_end(file: &dyn File, base_offset: Offset, bytes: u64) -> io::Resul
 }
 
 /// Why the walk stopped.
-struct WalkObstacle {
+struct WalkStop {
     /// True if there are bytes that do not continue the log, false at the end of the segment.
     bad: bool,
     damage: DamageStart,

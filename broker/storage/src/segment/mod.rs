@@ -5,6 +5,7 @@ mod aborted;
 mod after_damage;
 mod deleted;
 mod extent;
+mod faulty;
 mod find;
 mod freshness;
 mod given_times;
@@ -20,7 +21,6 @@ mod reserved;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
 mod segment;
 mod tombstones;
-mod troubled;
 mod verified;
 mod walk;
 
@@ -31,6 +31,7 @@ use crate::primitives;
 pub(crate) use aborted::AbortedIndex;
 pub(crate) use after_damage::next_good;
 pub(crate) use deleted::DeletedFiles;
+pub use faulty::FaultyLogs;
 pub(crate) use find::{IndexBuilder, Lookup};
 pub(crate) use inherited_tail::InheritedTail;
 pub(crate) use key_progress::{KeyProgress, MergeProgress};
@@ -44,7 +45,6 @@ pub(crate) use recent::{RecentBatches, RecentRead};
 pub(crate) use reserved::{PreparedFile, RESERVE_FIRST_BYTES};
 pub(crate) use segment::Segment;
 pub(crate) use tombstones::Tombstones;
-pub use troubled::TroubledLogs;
 pub(crate) use walk::{
     DamageStart, LocatedBatch, Walk, WalkStep, continues, damage_at, is_intact, next_intact,
     total_bytes,

@@ -15,7 +15,7 @@ use std::sync::atomic::AtomicBool;
 use thalweg_protocol::{Offset, TopicPartition};
 
 use super::deleted::DeletedFiles;
-use super::troubled::TroubledLogs;
+use super::faulty::FaultyLogs;
 use crate::fs::{File, FileSystem, Salvaging};
 use crate::open_files::OpenFiles;
 use crate::state::{FileName, FileTag, METADATA_FILE, RewriteMark};
@@ -28,7 +28,7 @@ pub(crate) struct PartitionDir {
     pub(crate) partition: TopicPartition,
     pub(crate) path: PathBuf,
     pub(crate) deleted: Arc<DeletedFiles>,
-    pub(crate) troubled: Arc<TroubledLogs>,
+    pub(crate) faulty: Arc<FaultyLogs>,
     /// Whether damage was found in any segment since the log was opened. Without it no segment has
     /// to be asked.
     pub(crate) has_had_damage: AtomicBool,

@@ -530,7 +530,7 @@ impl Segment {
         self.end_freshness();
         self.bad.add(range);
         self.partition_dir.has_had_damage.store(true, Ordering::Release);
-        self.partition_dir.troubled.insert(self.partition_dir.partition);
+        self.partition_dir.faulty.insert(self.partition_dir.partition);
     }
 
     /// Like [`record_damage`](Self::record_damage), for a segment that no reader has yet, and

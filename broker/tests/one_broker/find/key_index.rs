@@ -63,16 +63,16 @@ async fn failed_index_leaves_the_log_usable_and_is_retried() {
     let setup = FindSetup::start(indexing(1 << 30)).await;
     setup.publish(0..1).await;
     // No file can be written under the name of a folder.
-    let obstacle = setup.first_segment("keys");
-    std::fs::create_dir(&obstacle).unwrap();
+    let blocker = setup.first_segment("keys");
+    std::fs::create_dir(&blocker).unwrap();
     setup.publish(1..1_000).await;
     until_async("indexing fails", async || setup.directory_metric(FAILURES).await > 0.0).await;
     setup.publish(1_000..2_000).await;
     assert_eq!(setup.find(setup.by_key("key-7")).await, HITS);
     assert_eq!(setup.fixture.broker().offline_partitions(), []);
 
-    std::fs::remove_dir(&obstacle).unwrap();
-    until_async("the index is written", async || obstacle.is_file()).await;
+    std::fs::remove_dir(&blocker).unwrap();
+    until_async("the index is written", async || blocker.is_file()).await;
     until_indexed(&setup).await;
     assert_eq!(setup.find(setup.by_key("key-7")).await, HITS);
 }

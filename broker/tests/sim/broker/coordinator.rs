@@ -72,7 +72,7 @@ impl Surroundings {
             user: None,
             is_upgraded: true,
             has_queues: true,
-            has_version_7: true,
+            has_maintenance: true,
             save_bytes_elsewhere: 0,
             has_current_lease: self.has_current_metadata,
         }

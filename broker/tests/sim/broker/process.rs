@@ -8,9 +8,10 @@ use std::time::Duration;
 use fastrand::Rng;
 use thalweg_cluster::{
     BalanceReport, ClusterCall, ClusterReply, ControllerCore, ControllerRequest,
-    ControllerResponse, Endpoint, EntryId, FileMetadataLog, FileMetadataLogOptions, Heartbeat,
-    Image, METADATA_VERSION, MetadataError, MetadataIndex, OFFSETS_TOPIC, Observer, Probed,
-    RegisteredDirectory, Registering, Registration, Replies, Rules, StartRaise, Unfencing,
+    ControllerResponse, Endpoint, EntryId, FailingDirectories, FileMetadataLog,
+    FileMetadataLogOptions, Heartbeat, Image, METADATA_VERSION, MetadataError, MetadataIndex,
+    OFFSETS_TOPIC, Observer, Probed, RegisteredDirectory, Registering, Registration, Replies,
+    Rules, StartRaise, Unfencing,
 };
 use thalweg_config::BrokerConfig;
 use thalweg_metrics::Metrics;
@@ -21,7 +22,7 @@ use thalweg_protocol::{
 };
 use thalweg_queues::QueueLimits;
 use thalweg_runtime::{Clock, GuardedClock, ManualClock, Monotonic};
-use thalweg_service::replication::{AfterRestart, directory_trouble, isr_changes, measure_usage};
+use thalweg_service::replication::{AfterRestart, failing_directories, isr_changes, measure_usage};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{DirectoryOwner, LogDir, LogDirOptions, OpenFiles, RecentBudget};
@@ -702,7 +703,8 @@ impl Process {
         }
         if let Some((replicas, known)) = self.replicas.as_ref().zip(image.broker(self.broker)) {
             let all_hang = context.blocked_for.is_some_and(|time| time >= HANGS_AFTER);
-            let (offline, troubled) = directory_trouble(&replicas.table, known, all_hang);
+            let FailingDirectories { offline, troubled } =
+                failing_directories(&replicas.table, known, all_hang);
             let broker = self.broker;
             let incarnation = self.incarnation;
             let applied = image.index();

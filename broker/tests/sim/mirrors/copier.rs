@@ -291,7 +291,7 @@ impl Copier {
             };
             let partitions: Vec<_> = (0..self.planners.len()).map(readiness).collect();
             match promotion.step(link.wall(), &partitions) {
-                PromotionStep::Wait(_, obstacle) => link.shared().obstacle = Some(obstacle),
+                PromotionStep::Wait(_, blocker) => link.shared().blocker = Some(blocker),
                 PromotionStep::CommitGroups => {
                     if self.copy_group(true).await {
                         promotion.groups_committed();

@@ -525,7 +525,7 @@ fn promotion_meets_an_open_transaction() {
     assert_catches(&[(Product(Defect::PromoteOpenTransaction), LOST)], Delete, |script| {
         script.write(Transactional(FIRST), &[0]);
         assert!(!script.try_to_promote());
-        assert!(matches!(script.shared().obstacle, Some(PromotionBlocker::OpenTransaction { .. })));
+        assert!(matches!(script.shared().blocker, Some(PromotionBlocker::OpenTransaction { .. })));
         script.end_transaction(FIRST, Marker::Commit);
         script.promote();
     });
@@ -549,7 +549,7 @@ fn miss_expired_records(script: &mut MirrorScript, ending: fn(&mut MirrorScript)
 
 fn expect_unverified(script: &mut MirrorScript) {
     assert!(!script.try_to_promote());
-    assert_eq!(script.shared().obstacle, Some(PromotionBlocker::Unverified));
+    assert_eq!(script.shared().blocker, Some(PromotionBlocker::Unverified));
 }
 
 #[test]

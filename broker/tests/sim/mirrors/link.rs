@@ -47,7 +47,7 @@ pub struct MigrationShared {
     pub stop: Option<CopyStop>,
     pub commits: Vec<CopiedCommit>,
     /// The last reason for which `promote` has waited.
-    pub obstacle: Option<PromotionBlocker>,
+    pub blocker: Option<PromotionBlocker>,
     /// `promote` has nothing left to wait for.
     pub is_ready: bool,
     /// Our transaction has enlisted the topic.
@@ -65,7 +65,7 @@ impl MigrationShared {
             source,
             stop: None,
             commits: Vec::new(),
-            obstacle: None,
+            blocker: None,
             is_ready: false,
             is_enlisted: false,
             committed_key: None,

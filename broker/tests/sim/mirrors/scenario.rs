@@ -470,12 +470,12 @@ impl World {
         let Some(Migration { shared, stage, mirrors, groups, .. }) = &self.migration else {
             return String::new();
         };
-        let MigrationShared { source, stop, obstacle, committed_key, .. } = &*shared.borrow();
+        let MigrationShared { source, stop, blocker, committed_key, .. } = &*shared.borrow();
         let logs =
             source.logs.iter().map(|it| (it.start..it.end(), it.histories.len(), it.position));
         let logs: Vec<_> = logs.collect();
         format!(
-            "source {logs:?}; {stage:?}, {stop:?}, {obstacle:?}, transaction {committed_key:?}\n{mirrors:?}\n{groups:?}\n"
+            "source {logs:?}; {stage:?}, {stop:?}, {blocker:?}, transaction {committed_key:?}\n{mirrors:?}\n{groups:?}\n"
         )
     }
 }

@@ -28,7 +28,7 @@ const KEEPERS: [usize; 2] = [1, 0];
 /// The id of our producer.
 pub const OUR_ID: ProducerId = PRODUCER;
 
-/// Long enough for a promotion without an obstacle.
+/// Long enough for a promotion without a blocker.
 const PROMOTION_MAX: Duration = Duration::from_secs(5);
 
 /// Whether the source and the mirror are compacted.
@@ -194,7 +194,7 @@ impl MirrorScript {
     }
 
     pub fn promote(&mut self) {
-        assert!(self.try_to_promote(), "the promotion waits: {:?}", self.shared().obstacle);
+        assert!(self.try_to_promote(), "the promotion waits: {:?}", self.shared().blocker);
     }
 
     pub fn request_promotion(&mut self, is_forced: bool) {

@@ -126,7 +126,7 @@ fn check_spread(image: &Image, report: &BalanceReport) -> CheckResult {
     }
     let is_even =
         |counts: &[usize]| counts.iter().all(|one| counts.iter().all(|it| *one <= it + 1));
-    ensure(is_even(&replicas) && is_even(&leaders) || !report.obstacles.is_empty(), || {
+    ensure(is_even(&replicas) && is_even(&leaders) || !report.blocked_moves.is_empty(), || {
         format!(
             "the balancer leaves the brokers with {replicas:?} replicas and {leaders:?} leaders"
         )

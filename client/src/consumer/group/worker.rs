@@ -99,7 +99,7 @@ struct MemberStatus {
     /// The current member id; empty without a membership.
     member: String,
     /// The error of the last failed heartbeat.
-    trouble: Option<CallError>,
+    last_error: Option<CallError>,
 }
 
 /// The capacity of the command queue.
@@ -123,8 +123,8 @@ impl GroupHandle {
     }
 
     /// The reason why the member has not joined yet.
-    pub(crate) fn trouble(&self) -> Option<CallError> {
-        self.status.lock().unwrap_or_else(PoisonError::into_inner).trouble.clone()
+    pub(crate) fn last_error(&self) -> Option<CallError> {
+        self.status.lock().unwrap_or_else(PoisonError::into_inner).last_error.clone()
     }
 }
 
@@ -193,7 +193,7 @@ impl GroupStart {
         let is_member = group.subscription.is_some();
         let member = is_member.then(|| Member::new(options, fastrand::Rng::new(), started_at));
         let id = member.as_ref().map(|member| member.id().to_owned()).unwrap_or_default();
-        let status = Arc::new(Mutex::new(MemberStatus { member: id, trouble: None }));
+        let status = Arc::new(Mutex::new(MemberStatus { member: id, last_error: None }));
         self.shared.buffer().set_open(is_member);
         let worker = GroupTask {
             group: group.group.clone().unwrap_or_default(),
@@ -327,7 +327,7 @@ impl GroupTask {
         }
     }
 
-    fn set_trouble(&mut self, error: &CallError) {
+    fn set_last_error(&mut self, error: &CallError) {
         if matches!(error, CallError::Refused { .. }) {
             self.outage = None;
         } else {
@@ -336,7 +336,7 @@ impl GroupTask {
             self.outage.get_or_insert_with(|| waits.add(&operation, now())).failed(error);
         }
         let mut status = self.status.lock().unwrap_or_else(PoisonError::into_inner);
-        status.trouble = Some(error.clone());
+        status.last_error = Some(error.clone());
     }
 
     /// Reports that the coordinator refused the member for good, and ends the stream.

@@ -45,15 +45,15 @@ impl Consumer {
     /// The reason why joining failed after `waited`.
     fn not_joined(&self, waited: Duration) -> ConsumeError {
         let operation = format!("join group {}", self.group_name());
-        match self.group.as_ref().and_then(GroupHandle::trouble) {
+        match self.group.as_ref().and_then(GroupHandle::last_error) {
             // The coordinator answered all the time: another process uses the instance name.
             Some(CallError::Refused { error, .. }) if error.code == ErrorCode::InstanceInUse => {
                 ConsumeError::Refused { operation, code: error.code, message: error.message }
             }
-            trouble => ConsumeError::Unreachable {
+            last_error => ConsumeError::Unreachable {
                 operation,
                 waited_ms: u64::from(millis(waited)),
-                last: trouble.unwrap_or(CallError::NoCoordinator),
+                last: last_error.unwrap_or(CallError::NoCoordinator),
             },
         }
     }

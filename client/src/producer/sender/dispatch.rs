@@ -430,8 +430,8 @@ impl Sender {
 
     /// Pauses a broker after a failure and refreshes the metadata.
     pub(super) fn broker_failed(&mut self, address: &Arc<str>, error: &CallError) {
-        self.last_trouble = error.to_string();
-        self.accumulator.counters.failed(&self.last_trouble);
+        self.last_error = error.to_string();
+        self.accumulator.counters.failed(&self.last_error);
         self.refresh.want();
         let now = now();
         if let Some(broker) = self.brokers.get_mut(address) {

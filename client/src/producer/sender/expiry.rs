@@ -205,9 +205,9 @@ impl Sender {
         maybe_stored: bool,
     ) -> SendError {
         let (topic, partition) = self.topic_partition(index);
-        let queue = self.queues.get(&index).map(|queue| queue.last_trouble.as_str());
-        let known = queue.into_iter().chain([self.last_trouble.as_str()]);
-        let last = known.into_iter().find(|trouble| !trouble.is_empty());
+        let queue = self.queues.get(&index).map(|queue| queue.last_error.as_str());
+        let known = queue.into_iter().chain([self.last_error.as_str()]);
+        let last = known.into_iter().find(|error| !error.is_empty());
         let silence = if maybe_stored {
             "no acknowledgement yet; the leader may be waiting for in-sync replicas"
         } else {

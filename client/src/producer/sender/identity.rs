@@ -110,17 +110,17 @@ impl Sender {
                 self.identity.current = Some(identity);
             }
             // Retried as long as there are records, which have their own deadlines.
-            Err(AdminError::Unreachable { last, .. }) => self.last_trouble = last.to_string(),
+            Err(AdminError::Unreachable { last, .. }) => self.last_error = last.to_string(),
             // Another cluster has replaced the one that issued the id: request a new id.
             Err(AdminError::Refused { code: ErrorCode::UnknownProducer, message, .. })
                 if self.identity.newest.is_some() =>
             {
-                self.last_trouble = message;
+                self.last_error = message;
                 self.identity.newest = None;
                 self.identity.wanted = true;
             }
             Err(AdminError::Refused { code, message, .. }) => {
-                self.last_trouble = format!("{message} ({code})");
+                self.last_error = format!("{message} ({code})");
                 let error = thalweg_protocol::native::ApiError::new(code, message);
                 self.fail_unidentified(&SendError::NoProducerId {
                     waited_ms: 0,

@@ -180,8 +180,8 @@ impl Sender {
                 {
                     verdict = ResponseForBatch::Refused { fenced: false };
                 }
-                queue.last_trouble = format!("{error} ({})", error.code);
-                self.accumulator.counters.failed(&queue.last_trouble);
+                queue.last_error = format!("{error} ({})", error.code);
+                self.accumulator.counters.failed(&queue.last_error);
                 tracing::debug!(
                     topic = %queue.buffer.topic, partition = %queue.buffer.partition, %error, ?verdict,
                     "batch not stored"

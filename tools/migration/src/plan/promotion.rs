@@ -1,9 +1,9 @@
 //! Decides when mirrors can be promoted without a loss.
 //!
 //! ```text
-//! Wait         -> CommitGroups: no partition has an obstacle, and the ends have stood for 3 s
+//! Wait         -> CommitGroups: no partition has a blocker, and the ends have stood for 3 s
 //! CommitGroups -> Promote:      the groups are committed, and all that still holds
-//! any step     -> Wait:         an obstacle, or an end has moved; the commits no longer count
+//! any step     -> Wait:         a blocker, or an end has moved; the commits no longer count
 //! ```
 
 use thalweg_protocol::{Offset, TimestampMs};
@@ -79,16 +79,16 @@ impl Promotion {
     /// Takes all partitions, in the same order each time.
     pub fn step(&mut self, now: TimestampMs, partitions: &[Readiness]) -> PromotionStep {
         self.watch(now, partitions.iter().map(|it| it.source_end).collect());
-        let obstacles = partitions
+        let blockers = partitions
             .iter()
             .enumerate()
-            .filter_map(|(index, partition)| Some((index, obstacle(partition)?)));
+            .filter_map(|(index, partition)| Some((index, blocker(partition)?)));
         // A stopped partition ends the wait, so it comes first.
         let first =
-            obstacles.min_by_key(|(_, obstacle)| !matches!(obstacle, PromotionBlocker::Stopped(_)));
-        if let Some((index, obstacle)) = first.or_else(|| self.movement()) {
+            blockers.min_by_key(|(_, blocker)| !matches!(blocker, PromotionBlocker::Stopped(_)));
+        if let Some((index, blocker)) = first.or_else(|| self.movement()) {
             self.has_committed = false;
-            return PromotionStep::Wait(index, obstacle);
+            return PromotionStep::Wait(index, blocker);
         }
         if self.has_committed { PromotionStep::Promote } else { PromotionStep::CommitGroups }
     }
@@ -110,7 +110,7 @@ impl Promotion {
         self.standstill.as_ref().map_or(0, |still| still.until.since(still.since))
     }
 
-    /// The obstacle while the standstill is too short, with the index of its partition.
+    /// The blocker while the standstill is too short, with the index of its partition.
     fn movement(&self) -> Option<(usize, PromotionBlocker)> {
         match self.written {
             _ if self.still_ms() >= STILL_MS => None,
@@ -132,7 +132,7 @@ impl Promotion {
     }
 }
 
-fn obstacle(&Readiness { source_end, progress }: &Readiness) -> Option<PromotionBlocker> {
+fn blocker(&Readiness { source_end, progress }: &Readiness) -> Option<PromotionBlocker> {
     if let Some(stop) = progress.stop {
         return Some(PromotionBlocker::Stopped(stop));
     }

@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn one_stopped_broker_of_three_is_no_obstacle() {
+    fn one_stopped_broker_of_three_blocks_nothing() {
         assert_eq!(check(&[(1, 1, 4, &[1, 2]), (2, 1, 4, &[1, 2])]), Ok(()));
     }
 

@@ -189,8 +189,8 @@ impl Waiting<'_> {
                 continue;
             }
             match promotion.step(wall_clock(), &self.ready.readiness) {
-                PromotionStep::Wait(index, obstacle) => {
-                    self.wait(describe(&self.ready.partitions[index], obstacle), POLL_INTERVAL)
+                PromotionStep::Wait(index, blocker) => {
+                    self.wait(describe(&self.ready.partitions[index], blocker), POLL_INTERVAL)
                         .await;
                 }
                 PromotionStep::CommitGroups => {
@@ -312,8 +312,8 @@ fn refuse(topic: &str, cause: &str) -> Failure {
     Failure::new(FailureKind::Conflict, text)
 }
 
-fn describe((topic, partition): &NamedSourcePartition, obstacle: PromotionBlocker) -> String {
-    let finding = match obstacle {
+fn describe((topic, partition): &NamedSourcePartition, blocker: PromotionBlocker) -> String {
+    let finding = match blocker {
         PromotionBlocker::Settling => {
             return "the source's ends must stand still for 3 s".to_owned();
         }

@@ -178,7 +178,7 @@ impl Worker {
                 partition.note_refusal(now, error.to_string());
             }
             _ => {
-                self.context.notes.trouble("fetch from the source", error);
+                self.context.notes.still_trying("fetch from the source", error);
                 self.context.leaders_wanted.notify_one();
             }
         }
@@ -213,7 +213,7 @@ impl Worker {
                 TargetAnswer::Failed
             }
             MirrorAppendOutcome::Failed(text) => {
-                self.context.notes.trouble("append to the target", &text);
+                self.context.notes.still_trying("append to the target", &text);
                 TargetAnswer::Failed
             }
         };

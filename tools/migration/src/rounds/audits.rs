@@ -24,7 +24,7 @@ pub(crate) async fn repeat_audits(context: Arc<Context>, topics: Arc<Mutex<Topic
         if let Err(failure) = audit(&context, inventory).await {
             context
                 .notes
-                .trouble("look for things that are not copied", &failure.into_advised_text());
+                .still_trying("look for things that are not copied", &failure.into_advised_text());
         }
         sleep(PAUSE).await;
     }

@@ -557,7 +557,7 @@ impl<'a> Pass<'a> {
                 continue;
             };
             match result {
-                Err(error) => self.context.notes.trouble("ask the target's mirrors", &error),
+                Err(error) => self.context.notes.still_trying("ask the target's mirrors", &error),
                 Ok(ends) if partition.planner.is_confirmed() => {
                     let mut mirror = mirror_state(ends, None);
                     // The promoted topics have no open transaction, and the others still follow

@@ -39,7 +39,9 @@ pub(crate) async fn compare_unverified(context: Arc<Context>) {
                         None => partition.planner.keys_compared(checked),
                     }
                 }
-                Err(failure) => context.notes.trouble("compare keys", &failure.into_advised_text()),
+                Err(failure) => {
+                    context.notes.still_trying("compare keys", &failure.into_advised_text());
+                }
             }
         }
     }

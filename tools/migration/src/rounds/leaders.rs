@@ -41,7 +41,7 @@ pub(crate) async fn follow_leaders(context: Arc<Context>) {
     loop {
         context.leaders_wanted.notified().await;
         if let Err(failure) = refresh_leaders(&context).await {
-            context.notes.trouble("read the source's topics", &failure.into_advised_text());
+            context.notes.still_trying("read the source's topics", &failure.into_advised_text());
         }
         sleep(PAUSE).await;
     }

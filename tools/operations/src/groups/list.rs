@@ -78,11 +78,11 @@ pub fn list<'a>(
             if statuses.is_empty() || status.is_none_or(|status| statuses.contains(&status)) {
                 let kind = show::kind(listed.kind, queue_names.contains(&listed.group));
                 let summary = summary(listed, kind, group, diagnosed.as_ref());
-                groups.push((diagnosed.map(|it| it.trouble()), summary));
+                groups.push((diagnosed.map(|it| it.sort_key()), summary));
             }
         }
         if order == GroupOrder::Trouble {
-            sort_by_key(&mut groups, |(trouble, _)| (trouble.is_none(), *trouble));
+            sort_by_key(&mut groups, |(key, _)| (key.is_none(), *key));
         }
         let groups = groups.into_iter().map(|(_, summary)| summary).collect();
         Ok(Listing::new(groups, "groups", &listing.missing))

@@ -14,7 +14,7 @@ use crate::values;
 pub struct Health {
     /// The reasons why `thalweg cluster check` fails.
     pub problems: Vec<ShownProblem>,
-    /// Flaws that do not fail the check.
+    /// Problems that do not fail the check.
     pub warnings: Vec<ShownProblem>,
     /// Says that the states of brokers and partitions are old, because no controller can change
     /// them.

@@ -123,10 +123,10 @@ impl Diagnosed {
         self.partitions.get(self.culprit?)
     }
 
-    /// The key that sorts the gravest trouble first, and then by the records that the group lacks.
-    /// Groups without trouble are equal, so that they keep their places while their lags change;
+    /// The key that sorts the gravest status first, and then by the records that the group lacks.
+    /// Healthy groups are equal, so that they keep their places while their lags change;
     /// queues with dead or lost jobs come before them.
-    pub fn trouble(&self) -> Reverse<(Severity, i64)> {
+    pub fn sort_key(&self) -> Reverse<(Severity, i64)> {
         let severity = self.status.severity();
         let records = self.lag_records.unwrap_or(0) + self.deleted_records();
         let has_failures = self.queue_findings.is_some_and(QueueFindings::has_failures);
@@ -276,7 +276,7 @@ fn keeps_up(group: &MonitoredGroup, partitions: &[&Followed]) -> bool {
         || (is_finishing && group.queue.is_some_and(|it| it.ready == 0))
 }
 
-/// A long job on a quiet queue is no trouble, as long as its worker keeps the lock.
+/// A long job on a quiet queue is no problem, as long as its worker keeps the lock.
 fn has_only_running_jobs(group: &MonitoredGroup) -> bool {
     let only_locked = |locked| QueueRecords { locked, ..QueueRecords::default() };
     group.lost_locks.expired == 0 && group.queue.is_some_and(|it| it == only_locked(it.locked))

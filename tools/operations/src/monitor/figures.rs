@@ -11,7 +11,7 @@ use thalweg_client::{DescribedBroker, DescribedPartition, DescribedTopic, Moves}
 use super::diagnosis::Diagnosed;
 use super::history::SampleHistory;
 use super::sample::Sample;
-use crate::broker_state::{BrokerState, Fullness, ShownState, directory_trouble};
+use crate::broker_state::{BrokerState, Fullness, ShownState, directory_problem};
 use crate::clients::{self, ShownClient};
 use crate::migration::mirror_source;
 use crate::rate::{Rate, sum};
@@ -181,7 +181,7 @@ impl Figures {
     }
 
     /// Whether a broker or a partition is visibly unwell.
-    pub fn show_trouble(&self) -> bool {
+    pub fn show_problem(&self) -> bool {
         let is_unwell =
             |broker: &MonitoredBroker| broker.state != "gone" && broker.health.health != "online";
         self.partitions_leaderless + self.partitions_under_replicated > 0
@@ -260,7 +260,7 @@ fn broker(it: &DescribedBroker, sample: &Sample, topics: &[MonitoredTopic]) -> M
         disks: it.directories.len(),
         native_connections: it.native_connections,
         kafka_connections: it.kafka_connections,
-        trouble: broken.map(directory_trouble),
+        trouble: broken.map(directory_problem),
     }
 }
 

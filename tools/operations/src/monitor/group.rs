@@ -117,7 +117,7 @@ pub struct Followed {
     pub owner: Option<String>,
 }
 
-/// The trouble of a group in one partition that its lag does not show.
+/// The problems of a group in one partition that its lag does not show.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct PartitionProblems {
     /// The offsets that were deleted before the group read them. They are not part of the lag.

@@ -26,7 +26,7 @@ use crate::transactions::Holds;
 
 /// The time for the groups while a broker is silent or sick. It may be their coordinator, and must
 /// not delay the other figures.
-const GROUPS_IN_TROUBLE_MAX: Duration = Duration::from_secs(1);
+const GROUPS_WHILE_UNHEALTHY_MAX: Duration = Duration::from_secs(1);
 
 /// The time for the moves. Their progress comes from the controller, which must not delay the other
 /// figures either.
@@ -131,11 +131,12 @@ fn sample(
                 .map(|overview| (overview.cluster, overview.silent, overview.admin))?,
             Scope::TopicsAndGroups => (unknown_cluster(), Vec::new(), admin.clone()),
         };
-        let is_in_trouble =
+        let is_unhealthy =
             !silent.is_empty() || cluster.brokers.iter().any(|it| it.sickness.is_some());
         let groups = async {
             let groups = groups(&admin, choice).map_err(|error| error.to_string());
-            let Some(limit) = is_in_trouble.then_some(GROUPS_IN_TROUBLE_MAX).or(groups_max) else {
+            let Some(limit) = is_unhealthy.then_some(GROUPS_WHILE_UNHEALTHY_MAX).or(groups_max)
+            else {
                 return groups.await;
             };
             let late = format!("a coordinator does not answer within {limit:.0?}");

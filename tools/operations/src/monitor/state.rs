@@ -96,8 +96,8 @@ impl Monitor {
         let groups = self.groups.iter().map(diagnosed).collect();
         self.figures = Arc::new(Figures::of(&sample, groups, &self.brokers, &self.history));
         // The check runs apart from the samples. A passed check is outdated if newer figures show
-        // trouble.
-        self.health.take_if(|health| health.passes() && self.figures.show_trouble());
+        // a problem.
+        self.health.take_if(|health| health.passes() && self.figures.show_problem());
         self.sampled_at = Some(sample.at);
         self.silence = None;
     }

@@ -60,8 +60,8 @@ pub fn out_of_sync(partition: &DescribedPartition) -> impl Iterator<Item = &Brok
     settled(partition).iter().filter(|id| !partition.isr.contains(id))
 }
 
-/// Describes the problem of a partition; empty if there is none.
-pub fn trouble(
+/// Describes the problems of a partition; empty if there are none.
+pub fn partition_problems(
     it: &DescribedPartition,
     insync_replicas_min: usize,
     lagging: &[(PartitionIndex, BrokerId)],
@@ -77,28 +77,28 @@ pub fn trouble(
             format!("no leader until broker {} is back", able.join(" or "))
         };
     }
-    let mut trouble: Vec<String> = it.error.iter().map(ToString::to_string).collect();
-    trouble.extend(
+    let mut problems: Vec<String> = it.error.iter().map(ToString::to_string).collect();
+    problems.extend(
         it.moving.iter().map(|moving| format!("moving to {}", values::brokers(&moving.to))),
     );
     let behind: Vec<_> = out_of_sync(it).collect();
     if !behind.is_empty() {
-        trouble.push(format!("not in sync: {}", list(behind)));
+        problems.push(format!("not in sync: {}", list(behind)));
     }
     // While a topic grows, its minimum counts as the number of replicas that it has so far.
     let insync_replicas_min = insync_replicas_min.min(settled(it).len());
     if it.isr.len() < insync_replicas_min {
         let in_sync = it.isr.len();
-        trouble.push(format!(
+        problems.push(format!(
             "takes no acks=all writes: {in_sync} in sync, {insync_replicas_min} needed"
         ));
     }
     let members = it.isr.iter().filter(|id| lagging.contains(&(it.partition, **id)));
     let awaited: Vec<_> = members.collect();
     if !awaited.is_empty() {
-        trouble.push(format!("acks=all writes wait for broker {}", list(awaited)));
+        problems.push(format!("acks=all writes wait for broker {}", list(awaited)));
     }
-    trouble.join("; ")
+    problems.join("; ")
 }
 
 /// Lines about the freedom that the balancer has with the topic.
@@ -144,20 +144,20 @@ mod tests {
 
     /// The text for a partition of which two replicas must be in sync.
     fn said(leader: i32, isr: &[i32], eligible: &[i32]) -> String {
-        trouble(&partition(leader, isr, eligible), 2, &[])
+        partition_problems(&partition(leader, isr, eligible), 2, &[])
     }
 
     #[test]
-    fn new_replica_of_a_move_is_no_trouble() {
+    fn new_replica_of_a_move_is_no_problem() {
         let [from, to] = [[1, 2], [3, 2]].map(|ids| ids.map(BrokerId::new).to_vec());
         let moving = Some(ReplicaMove { from, to });
         let described = DescribedPartition { moving, ..partition(1, &[1, 2], &[]) };
-        assert_eq!(trouble(&described, 2, &[]), "moving to 3,2");
-        assert_eq!(trouble(&described, 3, &[]), "moving to 3,2");
+        assert_eq!(partition_problems(&described, 2, &[]), "moving to 3,2");
+        assert_eq!(partition_problems(&described, 3, &[]), "moving to 3,2");
     }
 
     #[test]
-    fn trouble_names_the_brokers() {
+    fn problems_name_the_brokers() {
         assert_eq!(said(1, &[1, 2, 3], &[]), "");
         assert_eq!(said(1, &[1, 2], &[]), "not in sync: 3");
         assert_eq!(said(-1, &[3], &[2]), "no leader until broker 3 or 2 is back");
@@ -165,7 +165,7 @@ mod tests {
         let alone = said(1, &[1], &[]);
         assert_eq!(alone, "not in sync: 2, 3; takes no acks=all writes: 1 in sync, 2 needed");
         let lagging = [2, 3].map(|id| (PartitionIndex::new(0), BrokerId::new(id)));
-        let waiting = trouble(&partition(1, &[1, 2], &[]), 2, &lagging);
+        let waiting = partition_problems(&partition(1, &[1, 2], &[]), 2, &lagging);
         assert_eq!(waiting, "not in sync: 3; acks=all writes wait for broker 2");
     }
 }

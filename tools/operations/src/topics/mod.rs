@@ -26,7 +26,7 @@ pub use delete::{
 pub use describe::{
     PartitionDescription, SettingSources, TopicDescription, TopicSetting, find_limits,
 };
-pub use health::{check_warnings, lagging, out_of_sync, placement, trouble};
+pub use health::{check_warnings, lagging, out_of_sync, partition_problems, placement};
 pub use key_order::{moved_keys_note, overtaking_warnings};
 pub(crate) use list::prefix_of;
 pub use list::{

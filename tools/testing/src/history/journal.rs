@@ -27,7 +27,7 @@ pub struct Journal {
     transactions: Arc<Mutex<Vec<Transaction>>>,
     readers: Arc<AtomicU32>,
     /// Errors that clients must not get.
-    troubles: Arc<Mutex<Vec<String>>>,
+    problems: Arc<Mutex<Vec<String>>>,
 }
 
 impl Journal {
@@ -40,7 +40,7 @@ impl Journal {
             operations: Arc::default(),
             transactions: Arc::default(),
             readers: Arc::default(),
-            troubles: Arc::default(),
+            problems: Arc::default(),
         }
     }
 
@@ -152,14 +152,14 @@ impl Journal {
     }
 
     /// Adds an error that no client may get.
-    pub fn add_trouble(&self, trouble: String) {
-        lock(&self.troubles).push(trouble);
+    pub fn add_trouble(&self, problem: String) {
+        lock(&self.problems).push(problem);
     }
 
     /// Panics if a client got such an error, for example because records are missing.
     pub fn check_troubles(&self) {
-        let troubles = lock(&self.troubles).clone();
-        assert!(troubles.is_empty(), "{}", troubles.join("\n"));
+        let problems = lock(&self.problems).clone();
+        assert!(problems.is_empty(), "{}", problems.join("\n"));
     }
 
     /// Applies a check to the operations so far. Clients that add an operation wait meanwhile.

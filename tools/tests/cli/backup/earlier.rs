@@ -153,10 +153,10 @@ fn expired_state_makes_space_even_for_a_run_that_fails() {
     // The next run cannot create its folder.
     fs::create_dir(site.path("backup/run-000003")).unwrap();
     let id = describe(&site.broker, "events")["id"].as_str().unwrap().to_owned();
-    let obstacle = site.path(&format!("backup/run-000003/{id}-0"));
-    std::os::unix::fs::symlink("nowhere", &obstacle).unwrap();
+    let blocker = site.path(&format!("backup/run-000003/{id}-0"));
+    std::os::unix::fs::symlink("nowhere", &blocker).unwrap();
     site.run("backup create backup --keep-earlier 1ms").failed(1, &["cannot create"]);
-    fs::remove_file(obstacle).unwrap();
+    fs::remove_file(blocker).unwrap();
     assert_eq!((states(&site, "backup"), site.segments().len()), (json!({ "2": [] }), 0));
     site.run("backup verify backup").good();
 }

@@ -33,10 +33,10 @@ fn fail_first_run(site: &Site) -> Vec<PathBuf> {
         fs::write(site.path("backup").join(name), "").unwrap();
     }
     let id = describe(&site.broker, "events")["id"].as_str().unwrap().to_owned();
-    let obstacle = run.join(format!("{id}-{}", PARTITIONS - 1));
-    symlink("nowhere", &obstacle).unwrap();
+    let blocker = run.join(format!("{id}-{}", PARTITIONS - 1));
+    symlink("nowhere", &blocker).unwrap();
     site.run("backup create backup").failed(1, &["cannot create", "the next run continues"]);
-    fs::remove_file(obstacle).unwrap();
+    fs::remove_file(blocker).unwrap();
     site.segments()
 }
 

@@ -101,8 +101,8 @@ impl ChaosMember {
                 self.forget(&partitions);
             }
             GroupEvent::OffsetOutOfRange { partition, wanted, next } => {
-                let trouble = format!("{partition} has no offset {wanted}, but {next}");
-                self.journal.add_trouble(format!("{}: {trouble}", self.reader));
+                let problem = format!("{partition} has no offset {wanted}, but {next}");
+                self.journal.add_trouble(format!("{}: {problem}", self.reader));
             }
             _ => {}
         }

@@ -48,7 +48,7 @@ pub(super) fn state(snapshot: &Snapshot, it: &MonitoredBroker) -> Markup {
     let (tone, state) = match it.health.health {
         _ if snapshot.silence.is_some() => (Tone::Unknown, "unknown"),
         "sick" if it.health.has_full_disk => (Tone::Bad, "disk full"),
-        "online" if it.trouble.is_some() => (Tone::Warn, "disk trouble"),
+        "online" if it.trouble.is_some() => (Tone::Warn, "disk problem"),
         "online" => (Tone::Good, "online"),
         "silent" => (Tone::Unknown, it.state.as_str()),
         "down" | "sick" => (Tone::Bad, it.state.as_str()),

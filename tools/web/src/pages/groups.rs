@@ -58,7 +58,7 @@ impl Sort {
     pub(super) fn apply(self, groups: &mut [&Diagnosed]) {
         sort_by_key(groups, |it| &it.group);
         match self {
-            Self::Trouble => sort_by_key(groups, |it| it.trouble()),
+            Self::Trouble => sort_by_key(groups, |it| it.sort_key()),
             Self::Name => {}
             Self::Members => sort_by_key(groups, |it| Reverse(it.members.len())),
             Self::Read => sort_by_key(groups, |it| Reverse(it.read_per_second)),

@@ -46,7 +46,7 @@ async fn page(viewer: Viewer) -> Response {
                 div.charts { (writes(&viewer, &topics)) (lags(&viewer, &groups)) }
                 div.columns {
                     (ui::section("Busiest topics", &all("/topics", "All topics"), &busiest(&viewer, &topics)))
-                    (ui::section("Groups by trouble", &all("/groups", "All groups"), &slowest(&viewer, &groups)))
+                    (ui::section("Groups by severity", &all("/groups", "All groups"), &slowest(&viewer, &groups)))
                 }
                 @if let Some(heaviest) = snapshot.figures.clients.as_ref().and_then(|all| all.chunks(ROWS_MAX).next()) {
                     (ui::section("Heaviest clients", &all("/clients", "All clients"), &clients::table(heaviest, None)))

@@ -218,7 +218,7 @@ impl Worker {
         } else if !has_passed || !is_recent {
             // The health check is slow while a broker does not answer, so publish bad figures
             // before it.
-            if self.monitor.figures.show_trouble() {
+            if self.monitor.figures.show_problem() {
                 self.publish(requests);
             }
             let health = Box::pin(health::ask_and_find(&self.admin)).await;

@@ -33,7 +33,7 @@ struct Parameters {
 pub(super) enum Sort {
     Name,
     Partitions,
-    /// Topics in trouble come before the busiest topics.
+    /// Unhealthy topics come before the busiest topics.
     Rate,
     Bytes,
     Records,

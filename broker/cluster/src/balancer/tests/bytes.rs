@@ -88,8 +88,8 @@ fn heavy_broker_gives_replicas_away_for_good() {
     assert_eq!((world.gibibytes(), world.replicas(None)), (vec![55, 30], vec![2, 6]));
     world.check_silence();
     let report = world.balancer.report();
-    assert!(report.obstacles.iter().all(|obstacle| !obstacle.is_urgent), "{report:?}");
-    assert!(world.obstacles()[0].contains("more than 47 % full"), "{report:?}");
+    assert!(report.blocked_moves.iter().all(|blocked_move| !blocked_move.is_urgent), "{report:?}");
+    assert!(world.blocked_moves()[0].contains("more than 47 % full"), "{report:?}");
 }
 
 /// The control of the test above. Without `share_disks`, rule 6 ignores the low mark.
@@ -121,7 +121,7 @@ fn idle_partitions_stay_beside_a_huge_one() {
     world.fill_each("t", &[70, 1, 1, 1]);
     world.set_capacities(&[100, 100]);
     world.check_silence();
-    assert!(world.obstacles()[0].starts_with("cannot even out the bytes of broker 1"));
+    assert!(world.blocked_moves()[0].starts_with("cannot even out the bytes of broker 1"));
 }
 
 #[test]

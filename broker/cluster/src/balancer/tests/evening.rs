@@ -47,8 +47,8 @@ fn pinned_partitions_stay_and_the_skew_is_explained() {
     assert_eq!(world.replicas(None), [0, 3, 0]);
     let report = world.balancer.report();
     assert_eq!((report.replica_skew, report.leader_skew), (3, 3));
-    assert!(report.obstacles.iter().all(|it| !it.is_urgent && it.message.contains("pinned")));
-    assert_eq!(report.obstacles.len(), 2);
+    assert!(report.blocked_moves.iter().all(|it| !it.is_urgent && it.message.contains("pinned")));
+    assert_eq!(report.blocked_moves.len(), 2);
     world.order(world.topic_partition("t", 0), MoveAction::Unpin);
     world.settle();
     assert_eq!(world.replicas(None), [1, 2, 0]);
@@ -69,7 +69,7 @@ fn replicas_spread_to_a_new_rack_and_stay_spread() {
     world.join(Some("b"));
     world.settle();
     assert_eq!(world.replicas(None), [2, 2, 2, 6]);
-    assert!(world.obstacles()[0].contains("replicas, which differ by 4: racks"));
+    assert!(world.blocked_moves()[0].contains("replicas, which differ by 4: racks"));
     world.check_silence();
 }
 
@@ -89,11 +89,11 @@ fn pin_that_keeps_replicas_in_one_rack_is_named() {
     world.create("t", 1, Some(3));
     world.move_by_hand(world.topic_partition("t", 0), &[4, 1, 2]);
     world.settle();
-    assert!(world.obstacles()[0].contains("over more racks: they are pinned"));
+    assert!(world.blocked_moves()[0].contains("over more racks: they are pinned"));
     assert!(world.image.vital_racks().contains("a"));
     world.order(world.topic_partition("t", 0), MoveAction::Unpin);
     world.settle();
-    assert_eq!((world.image.vital_racks().len(), world.obstacles().len()), (0, 0));
+    assert_eq!((world.image.vital_racks().len(), world.blocked_moves().len()), (0, 0));
 }
 
 #[test]
@@ -131,7 +131,8 @@ fn disks_near_the_limit_trade_no_replica() {
     world.capacities = (1..=2).map(|broker| (id(broker), 100 * GIB)).collect();
     world.check_silence();
     assert!(
-        world.obstacles()[0].starts_with("cannot relieve a disk of broker 1 that is above 85 %")
+        world.blocked_moves()[0]
+            .starts_with("cannot relieve a disk of broker 1 that is above 85 %")
     );
 }
 
@@ -177,7 +178,7 @@ fn sole_controller_is_given_no_leaderships() {
     let mut world = World::of(2);
     world.create("t", 4, None);
     world.settle();
-    assert_eq!((world.leaders(None), world.obstacles().len()), (vec![0, 4], 0));
+    assert_eq!((world.leaders(None), world.blocked_moves().len()), (vec![0, 4], 0));
     world.join(None);
     world.settle();
     assert_eq!(skew(&world.leaders(None)), 1);

@@ -128,7 +128,7 @@ impl World {
             }
         }
         let report = self.balancer.report();
-        let is_explained = report.waiting > 0 || report.obstacles.iter().any(|it| it.is_urgent);
+        let is_explained = report.waiting > 0 || report.blocked_moves.iter().any(|it| it.is_urgent);
         assert_eq!(is_explained, !overfull.is_empty(), "seed {seed}: {report:#?}");
     }
 }

@@ -1,4 +1,4 @@
-//! Rule 5 when disks have filled up, and the causes that its obstacles name.
+//! Rule 5 when disks have filled up, and the causes that its blocked moves name.
 
 use super::*;
 use crate::metadata::space_stop::{SpaceStop, StopCause};
@@ -26,11 +26,11 @@ impl World {
     }
 
     #[track_caller]
-    fn check_obstacle(&self, broker: i32, cause: &str) {
+    fn check_blocked_move(&self, broker: i32, cause: &str) {
         let start = format!("cannot relieve a disk of broker {broker} ");
-        let obstacles = self.obstacles();
+        let blocked_moves = self.blocked_moves();
         let is_expected = |message: &&str| message.starts_with(&start) && message.contains(cause);
-        assert!(obstacles.iter().any(is_expected), "{obstacles:#?}");
+        assert!(blocked_moves.iter().any(is_expected), "{blocked_moves:#?}");
     }
 }
 
@@ -39,15 +39,15 @@ fn new_brokers_relieve_full_disks_in_their_racks() {
     for minimum in ["1", "2", "3"] {
         let mut world = World::in_racks(&["a", "b", "c"].map(Some));
         world.fill_up(minimum, &[20, 20, 15, 15, 15, 15]);
-        world.check_obstacle(
+        world.check_blocked_move(
             1,
             "has them already; free space, add a disk, or add a broker in rack a",
         );
         world.join(Some("a"));
         world.settle();
         assert!(world.gibibytes()[0] <= 85, "{:?}", world.gibibytes());
-        world.check_obstacle(2, "only brokers in other racks have room");
-        world.check_obstacle(3, "add a broker in rack c");
+        world.check_blocked_move(2, "only brokers in other racks have room");
+        world.check_blocked_move(3, "add a broker in rack c");
         world.join(Some("b"));
         world.join(Some("c"));
         world.settle();
@@ -89,7 +89,7 @@ fn outage_is_ended_with_the_last_room_of_another_disk() {
     world.fill_each("t", &[80, 10, 70]);
     world.set_capacities(&[100, 100]);
     world.check_silence();
-    world.check_obstacle(1, "stay below 75 %");
+    world.check_blocked_move(1, "stay below 75 %");
     world.set_capacities(&[90, 100]);
     world.settle();
     assert_eq!(world.gibibytes(), [80, 80]);
@@ -103,7 +103,7 @@ fn pin_that_keeps_a_disk_full_is_named() {
     world.fill("t", 45 * GIB);
     world.set_capacities(&[100, 100]);
     world.settle();
-    world.check_obstacle(2, "are pinned; run `thalweg cluster move TOPIC --unpin`");
+    world.check_blocked_move(2, "are pinned; run `thalweg cluster move TOPIC --unpin`");
     world.order(world.topic_partition("t", 0), MoveAction::Unpin);
     world.settle();
     assert_eq!(world.gibibytes(), [45, 45]);
@@ -117,7 +117,7 @@ fn disk_is_first_left_to_a_broker_with_another_disk() {
     world.set_capacities(&[100, 100]);
     world.second_disks.insert(id(1), 100 * GIB);
     world.settle();
-    assert_eq!((world.copies.len(), world.obstacles().len()), (0, 0));
+    assert_eq!((world.copies.len(), world.blocked_moves().len()), (0, 0));
     world.pass(600);
     assert_eq!(world.copies.len(), 1, "the broker has not relieved its disk");
 }
@@ -192,7 +192,7 @@ fn team_on_both_brokers() -> World {
 #[test]
 fn relief_stops_no_topic_at_its_limit() {
     let mut world = team_on_both_brokers();
-    world.check_obstacle(1, "`space_limit`; raise it");
+    world.check_blocked_move(1, "`space_limit`; raise it");
     world.set("space_limit.team.*", "50GiB");
     world.settle();
     assert_eq!(world.gibibytes(), [70, 40]);

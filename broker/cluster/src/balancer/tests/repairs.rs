@@ -33,13 +33,13 @@ fn automatic_topic_grows_and_a_chosen_factor_stays() {
 }
 
 #[test]
-fn broker_that_is_starting_is_no_obstacle_at_first() {
+fn broker_that_is_starting_blocks_no_move_at_first() {
     let mut world = World::of(1);
     world.create("t", 1, None);
     world.settle();
     world.register(None);
-    assert_eq!((world.pass(1), world.obstacles().len()), (0, 0));
-    assert_eq!((world.pass(5), world.obstacles().len()), (0, 1));
+    assert_eq!((world.pass(1), world.blocked_moves().len()), (0, 0));
+    assert_eq!((world.pass(5), world.blocked_moves().len()), (0, 1));
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn outage_of_a_third_starts_no_healing() {
     world.create("t", 6, Some(3));
     world.lose(&[5, 6]);
     world.check_silence();
-    assert!(world.obstacles()[0].contains("a third or more"), "{:?}", world.obstacles());
+    assert!(world.blocked_moves()[0].contains("a third or more"), "{:?}", world.blocked_moves());
     world.set_fenced(5, false);
     world.pass(0);
     world.pass(HEAL_AFTER);
@@ -136,8 +136,8 @@ fn failure_during_off_is_not_forgotten() {
     world.set("balance", "off");
     world.lose(&[4]);
     assert_eq!(world.copies.len(), 0);
-    let obstacle = &world.balancer.report().obstacles[0];
-    assert_eq!((obstacle.partitions, obstacle.is_urgent), (3, false));
+    let blocked_move = &world.balancer.report().blocked_moves[0];
+    assert_eq!((blocked_move.partitions, blocked_move.is_urgent), (3, false));
     world.set("balance", "heal");
     world.pass(0);
     assert_eq!(world.copies.len(), 3);
@@ -153,7 +153,7 @@ fn awaited_store_is_reported_instead_of_the_missing_leader() {
     };
     world.image.replay(&StoreClaimChanged { claim }.into()).unwrap();
     world.lose(&[3]);
-    assert!(world.obstacles()[0].contains("remote attach"), "{:?}", world.obstacles());
+    assert!(world.blocked_moves()[0].contains("remote attach"), "{:?}", world.blocked_moves());
 }
 
 #[test]
@@ -163,15 +163,15 @@ fn missing_broker_and_missing_leader_are_reported() {
     world.place("single", &[&[3]]);
     world.lose(&[3]);
     assert_eq!(
-        world.obstacles(),
+        world.blocked_moves(),
         [
             "cannot replace the lost replicas of 1 partition: there is no leader to copy from; start a broker that has a replica",
             "cannot replace the lost replicas of 2 partitions: no other broker runs and has a usable disk; start or add a broker",
         ]
     );
-    let obstacle = &world.balancer.report().obstacles[0];
+    let blocked_move = &world.balancer.report().blocked_moves[0];
     assert_eq!(
-        (obstacle.is_urgent, obstacle.example),
+        (blocked_move.is_urgent, blocked_move.example),
         (true, Some(world.topic_partition("single", 0)))
     );
     world.join(None);
@@ -203,7 +203,7 @@ fn rebuild_in_place_needs_the_minimum_of_other_copies() {
     world.pass(HEAL_AFTER - 1);
     world.set_fenced(2, true);
     assert_eq!(world.pass(1), 0);
-    assert_eq!(world.obstacles().len(), 1);
+    assert_eq!(world.blocked_moves().len(), 1);
     world.set_fenced(2, false);
     world.settle();
     let partition = world.partition("t", 0);
@@ -233,7 +233,7 @@ fn repair_fills_a_disk_further_than_evening_out() {
     world.set_draining(3, true);
     world.settle();
     assert_eq!(world.replicas(None), [1, 0, 1]);
-    assert!(world.obstacles()[0].contains("would exceed 85 %"), "{:?}", world.obstacles());
+    assert!(world.blocked_moves()[0].contains("would exceed 85 %"), "{:?}", world.blocked_moves());
     world.capacities.insert(id(2), 100 * GIB);
     world.settle();
     assert_eq!(world.replicas(None), [1, 1, 0]);
@@ -256,7 +256,7 @@ fn unlisted_replicas_in_sync_leave_room_for_healing() {
         world.balancer.reported(usage, world.now);
     }
     world.round();
-    assert_eq!(world.copies.len(), 2, "{:?}", world.obstacles());
+    assert_eq!(world.copies.len(), 2, "{:?}", world.blocked_moves());
 }
 
 #[test]

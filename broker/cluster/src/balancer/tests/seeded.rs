@@ -66,7 +66,7 @@ fn check_equal_factors(seed: u64) {
     history.check_even(seed, World::replicas);
     history.check_even(seed, World::leaders);
     assert!(history.world.image.partitions().all(|(_, it)| it.isr.len() == 3), "seed {seed}");
-    assert_eq!(history.world.obstacles(), [""; 0], "seed {seed}");
+    assert_eq!(history.world.blocked_moves(), [""; 0], "seed {seed}");
 }
 
 /// The leaders of topics with one replica cannot be evened out by reordering.
@@ -85,7 +85,7 @@ fn check_racks(seed: u64) {
     }
     let report = world.balancer.report();
     let uneven = [report.replica_skew, report.leader_skew].iter().filter(|it| **it > 1).count();
-    assert_eq!(report.obstacles.len(), uneven, "seed {seed}: {report:#?}");
+    assert_eq!(report.blocked_moves.len(), uneven, "seed {seed}: {report:#?}");
 }
 
 #[test]

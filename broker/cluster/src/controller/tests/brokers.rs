@@ -190,7 +190,7 @@ fn stopping_broker_hands_over() {
 }
 
 #[test]
-fn trouble_with_a_disk_moves_its_replicas() {
+fn failing_disk_moves_its_replicas() {
     let mut cluster = ControllerCluster::with_partition(&[]);
     let report =
         |cluster: &mut ControllerCluster, broker: i32, offline: &[i32], troubled: &[i32]| {

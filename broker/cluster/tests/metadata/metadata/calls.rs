@@ -44,7 +44,7 @@ fn balance() -> BalanceReport {
         bytes_left: 300,
         queued: 12,
         pause: Some("pause".to_owned()),
-        obstacles: vec![BlockedMove {
+        blocked_moves: vec![BlockedMove {
             reason: MoveReason::Heal,
             is_urgent: true,
             partitions: 4,

@@ -123,7 +123,7 @@ fn departure_is_stored_only_after_the_upgrade() {
     let (mut tester, [old, new]) = with_offsets();
     let round = with_context(&tester.world, tester.now, |context| {
         let requests = vec![Request::Heartbeat(join("b", &["new"]))];
-        tester.state.round(requests, &GroupContext { has_version_7: false, ..*context })
+        tester.state.round(requests, &GroupContext { has_maintenance: false, ..*context })
     });
     assert!(!has_departure(&round.records));
     assert_eq!(in_metrics(&tester), [new]);

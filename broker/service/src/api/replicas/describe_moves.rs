@@ -85,12 +85,12 @@ fn balancer(report: BalanceReport, view: &View) -> BalancerState {
     let name = |topic_partition: TopicPartition| {
         Some(format!("{}:{}", view.topic(topic_partition.topic)?.name, topic_partition.partition))
     };
-    let obstacle = |obstacle: BlockedMove| native::Obstacle {
-        reason: obstacle.reason.to_string(),
-        partitions: obstacle.partitions,
-        is_urgent: obstacle.is_urgent,
-        message: obstacle.message,
-        example: obstacle.example.and_then(name),
+    let obstacle = |blocked: BlockedMove| native::Obstacle {
+        reason: blocked.reason.to_string(),
+        partitions: blocked.partitions,
+        is_urgent: blocked.is_urgent,
+        message: blocked.message,
+        example: blocked.example.and_then(name),
     };
     BalancerState {
         activity: report.activity(),
@@ -99,6 +99,6 @@ fn balancer(report: BalanceReport, view: &View) -> BalancerState {
         pause: report.pause,
         replica_skew: report.replica_skew,
         leader_skew: report.leader_skew,
-        obstacles: report.obstacles.into_iter().map(obstacle).collect(),
+        obstacles: report.blocked_moves.into_iter().map(obstacle).collect(),
     }
 }

@@ -158,7 +158,7 @@ impl Folders {
         self.release(partition);
         let target = copy.dir().directory_id();
         let completed = copy.complete(log, replica.high_watermark(), self.options.clock.stamp());
-        replica.dir().troubled_logs().remove(partition);
+        replica.dir().faulty_logs().remove(partition);
         if let Err(error) = completed {
             drop(failure.try_send(error.to_string()));
             return LastCopy::Closed { partition, directory: replica.dir().directory_id() };

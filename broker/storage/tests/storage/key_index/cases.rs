@@ -320,8 +320,8 @@ fn failing_segment_does_not_hold_up_older_segments() {
     bench.log().roll().unwrap();
     bench.checkpoint();
     // No file can be written under the name of a folder.
-    let obstacle = bench.path(1000, FileKind::Log).with_extension("keys");
-    bench.disk.create_folder(&obstacle).unwrap();
+    let blocker = bench.path(1000, FileKind::Log).with_extension("keys");
+    bench.disk.create_folder(&blocker).unwrap();
     let reader = bench.reader();
     let options = options(RUN_BYTES);
     let failures = (0..100).filter(|_| reader.index_keys(reader.log_end(), &options).is_err());

@@ -54,7 +54,7 @@ impl GroupTask {
             Ok(address) => self.coordinator = Some(address),
             Err(error) => {
                 tracing::debug!(group = %self.group, %error, "no coordinator");
-                self.set_trouble(&error);
+                self.set_last_error(&error);
                 self.find_at = now() + self.find_backoff.soon(fastrand::f64());
                 self.commits.note_failure(&error);
                 // An invalid group name stays invalid: do not retry.
@@ -134,7 +134,7 @@ impl GroupTask {
             Ok(_) => self.coordinator_answered(),
             Err(error) => {
                 tracing::debug!(group = %self.group, %error, "heartbeat failed");
-                self.set_trouble(error);
+                self.set_last_error(error);
                 self.lose_coordinator(error);
             }
         }

@@ -165,7 +165,7 @@ impl GroupTask {
                 let api = "CommitOffsets";
                 CallError::TimedOut { address, api, waited_ms }
             }
-            _ => self.commits.last_trouble().unwrap_or(CallError::NoCoordinator),
+            _ => self.commits.last_error().unwrap_or(CallError::NoCoordinator),
         };
         Some(Err(CommitError::Unreachable { group, waited_ms, last }))
     }

@@ -124,7 +124,7 @@ impl Commits {
     }
 
     /// The last error of the first queued commit.
-    pub(super) fn last_trouble(&self) -> Option<CallError> {
+    pub(super) fn last_error(&self) -> Option<CallError> {
         self.queue.front().map(|first| first.last.clone())
     }
 

@@ -165,12 +165,12 @@ fn silent_owner_is_named_sooner_if_a_member_waits() {
 }
 
 #[test]
-fn trouble_sorts_by_severity_and_then_by_records() {
+fn groups_sort_by_severity_and_then_by_records() {
     let left = |lag| abandoned(group(&[(lag, 0)]));
     let mut deleted = left(0);
     deleted.partitions[0].findings.deleted_records = 9;
     let sorted = [deleted, group(&[(44_168, 1)]), left(15), left(3), group(&[(0, 10)])];
-    assert!(sorted.map(|it| Diagnosed::of(it).trouble()).is_sorted_by(|a, b| a < b));
+    assert!(sorted.map(|it| Diagnosed::of(it).sort_key()).is_sorted_by(|a, b| a < b));
 }
 
 /// A queue with one member, and with these ready, locked, delayed, waiting and dead records in its
@@ -310,7 +310,7 @@ fn queue_without_lag_names_what_has_not_succeeded() {
     assert_eq!(failed.status, Status::CaughtUp);
     assert!(failed.diagnosis.ends_with("but it has 37 dead jobs and 1 lost job"));
     assert!(failed.remarks()[0].contains("`thalweg queue redrive`"));
-    assert!(failed.trouble() < with_findings(queue([0; 5]), [none; 2]).trouble());
+    assert!(failed.sort_key() < with_findings(queue([0; 5]), [none; 2]).sort_key());
     let busy = with_findings(queue([0, 3, 0, 0, 0]), [failures; 2]);
     assert_eq!(busy.diagnosis, "The queue keeps up, but it has 74 dead jobs and 2 lost jobs");
     let paused = with_findings(queue([0; 5]), [limited(QueueLimit::Paused, 0); 2]);
@@ -338,7 +338,7 @@ fn far_delay_does_not_make_a_queue_slow() {
 }
 
 #[test]
-fn graver_trouble_of_a_queue_hides_its_keys() {
+fn graver_status_of_a_queue_hides_its_keys() {
     let mut queue = queue([2, 0, 1, 900, 0]);
     queue.partitions[1].stuck_for = STUCK;
     check(&queue, Status::StuckPartition, Some(1));

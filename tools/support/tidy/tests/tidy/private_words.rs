@@ -10,15 +10,18 @@ const PRIVATE_WORDS: &[(&str, &str)] = &[
     ("applicant", "client, login context"),
     ("course", "scenario, coverage, values over time"),
     ("doubt", "untrusted clock, uncertain leadership, unknown outcome, ambiguous, warning"),
+    ("flaw", "problem"),
     ("hinder", "block, delay"),
     ("hindrance", "blocker, reason"),
     ("impatien", "short timeout"),
     ("likeness", "compared parts, strictness"),
     ("misfit", "mismatch, diverged, error"),
+    ("obstacle", "blocker, reason"),
     ("patien", "timeout, retry"),
     ("seam", "attach point, boundary"),
     ("setback", "error"),
     ("survey", "scan, round, overview"),
+    ("trouble", "problem, error, fault"),
     ("upkeep", "maintenance"),
 ];
 
@@ -30,7 +33,75 @@ const RELEASED_NAMES: &[&str] = &[
     ".survey()",
     "pub async fn survey(&self)",
     "thalweg_metadata_misfits_total",
+    "thalweg_balancer_obstacles",
+    "Producer::last_trouble",
+    ".last_trouble()",
+    "pub fn last_trouble(&self)",
+    "add_trouble",
+    "check_troubles",
+    "--sort trouble",
+    "sort=trouble",
+    "GroupOrder::Trouble",
+    "Sort::Trouble",
+    "\"~trouble\"",
 ];
+
+/// The beginnings of released words, each with the beginnings of the paths that may use the word in
+/// its released meaning.
+const RELEASED_WORDS: &[(&str, &[&str])] = &[
+    // A move that the balancer cannot make, as the client library and the JSON call it.
+    (
+        "obstacle",
+        &[
+            "broker/problems/src/kind.rs",
+            "broker/service/src/api/replicas/describe_moves.rs",
+            "client/src/lib.rs",
+            "docs/formats/native-messages.md",
+            "docs/reference/json-output.md",
+            "docs/reference/problems.md",
+            "protocol/src/native/",
+            "tools/operations/src/cluster/",
+            "tools/operations/src/health/find.rs",
+            "tools/src/cluster/",
+            "tools/src/top/tests.rs",
+            "tools/tests/cli/command_line/moves.rs",
+            "tools/web/src/pages/moves.rs",
+        ],
+    ),
+    // A log directory that is full or hangs, or whose broker is in quarantine.
+    (
+        "troubled",
+        &[
+            "broker/cluster/",
+            "broker/service/src/replication/log_reports.rs",
+            "broker/src/",
+            "broker/tests/sim/broker/process.rs",
+            "docs/formats/",
+            "docs/internals/replication.md",
+            "protocol/src/native/describe_cluster.rs",
+            "tools/operations/src/broker_state.rs",
+            "tools/operations/src/cluster/status.rs",
+            "tools/support/harness/src/testing/samples.rs",
+        ],
+    ),
+    // An order of groups, a column, and two fields of the JSON of `top`.
+    (
+        "trouble",
+        &[
+            "docs/reference/commands.md",
+            "docs/reference/json-output.md",
+            "docs/start/three-brokers.md",
+            "tools/operations/src/groups/list.rs",
+            "tools/operations/src/monitor/figures.rs",
+            "tools/src/top/pages.rs",
+            "tools/web/src/pages/broker.rs",
+            "tools/web/src/pages/groups.rs",
+        ],
+    ),
+];
+
+/// An ordinary word that begins like a private word.
+const ORDINARY_WORD: &str = "troubleshoot";
 
 /// The publisher of the demo's events.
 const PROPER_NAME: &str = "U.S. Geological Survey";
@@ -43,23 +114,31 @@ pub(crate) fn used(files: &[Source]) -> Vec<String> {
         if path == THIS_FILE || !matches!(path.rsplit('.').next(), Some("rs" | "md")) {
             continue;
         }
-        complaints.extend(complaint(path).map(|complaint| format!("{path}: {complaint}")));
+        complaints.extend(complaint(path, path).map(|complaint| format!("{path}: {complaint}")));
         for (line, number) in file.text.lines().zip(1..) {
-            complaints.extend(complaint(line).map(|text| format!("{path}:{number}: {text}")));
+            complaints.extend(complaint(path, line).map(|text| format!("{path}:{number}: {text}")));
         }
     }
     complaints
 }
 
-fn complaint(line: &str) -> Option<String> {
+fn complaint(path: &str, line: &str) -> Option<String> {
     let lowercase = line.to_ascii_lowercase();
     let mut candidates = PRIVATE_WORDS.iter().filter(|(stem, _)| lowercase.contains(stem));
     candidates.find_map(|(stem, alternatives)| {
         let exceptions = RELEASED_NAMES.iter().chain([&PROPER_NAME]);
         let rest = exceptions.fold(line.to_owned(), |rest, name| rest.replace(name, " "));
-        let word = words(&rest).into_iter().find(|word| word.starts_with(stem))?;
+        let word = words(&rest)
+            .into_iter()
+            .find(|word| word.starts_with(stem) && !is_allowed(path, word))?;
         Some(format!("replace the private word \"{word}\", for example by: {alternatives}"))
     })
+}
+
+fn is_allowed(path: &str, word: &str) -> bool {
+    let released = RELEASED_WORDS.iter().filter(|(stem, _)| word.starts_with(stem));
+    let mut allowed_paths = released.flat_map(|(_, paths)| *paths);
+    word.starts_with(ORDINARY_WORD) || allowed_paths.any(|allowed| path.starts_with(allowed))
 }
 
 /// The words in lower case. An identifier is split at its underscores and its capital letters.
@@ -86,6 +165,16 @@ fn private_word_is_found_in_each_form() {
     assert_eq!(count("README.md", "In doubt, keep it.\nAn impatient client."), 2);
     assert_eq!(count("README.md", "The Redoubt Volcano has no recourse."), 0);
     assert_eq!(count("scripts/a.sh", "PATIENCE=20"), 0);
+}
+
+#[test]
+fn released_word_stays_in_the_files_of_its_meaning() {
+    let count = |path: &str, text: &str| used(&[Source::sample(path, text)]).len();
+    assert_eq!(count("broker/cluster/src/a.rs", "broker.troubled.is_empty()"), 0);
+    assert_eq!(count("broker/cluster/src/a.rs", "type DirectoryTrouble = ();"), 1);
+    assert_eq!(count("broker/cluster/src/a.rs", "struct Obstacles;"), 1);
+    assert_eq!(count("broker/storage/src/a.rs", "struct TroubledLogs;"), 1);
+    assert_eq!(count("docs/troubleshoot/index.md", "# Troubleshooting"), 0);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The command line, the HTTP API, `top`, the console and the metrics agree on the trouble of a
+//! The command line, the HTTP API, `top`, the console and the metrics agree on the status of a
 //! group.
 
 use serde_json::{Value, json};
@@ -146,7 +146,7 @@ fn waiting_member_is_not_blamed() {
 }
 
 #[test]
-fn groups_are_sorted_by_trouble_and_filtered_by_status() {
+fn groups_are_sorted_by_severity_and_filtered_by_status() {
     let (_folder, broker, http) = started();
     publish_numbers(&broker, 100);
     for (group, offset) in [("a-fine", 100), ("b-near", 97), ("c-far", 10)] {

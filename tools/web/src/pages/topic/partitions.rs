@@ -21,10 +21,11 @@ pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<us
     let lagging = topics::lagging(&viewer.client.admin(), topic).await;
     let tiers = Tiers::find(&viewer.client.admin(), topic).await;
     let minimum = topics::insync_replicas_min(topic);
-    let trouble = |partition| (partition, topics::trouble(partition, minimum, &lagging));
-    let mut rows: Vec<_> = topic.partitions.iter().map(trouble).collect();
-    sort_by_key(&mut rows, |(partition, trouble)| {
-        (partition.leader != BrokerId::NONE, trouble.is_empty())
+    let with_problems =
+        |partition| (partition, topics::partition_problems(partition, minimum, &lagging));
+    let mut rows: Vec<_> = topic.partitions.iter().map(with_problems).collect();
+    sort_by_key(&mut rows, |(partition, problems)| {
+        (partition.leader != BrokerId::NONE, problems.is_empty())
     });
     let paging = Paging::new(page, rows.len());
     let sampled = viewer.snapshot.figures.topic(&topic.name);
@@ -79,7 +80,7 @@ fn tier_table(rows: &[(&DescribedPartition, String)], tiers: &Tiers) -> Markup {
         .render()
 }
 
-/// Each row is a partition with its trouble.
+/// Each row is a partition with its problems.
 fn partition_table(
     topic: &str,
     rows: &[(&DescribedPartition, String)],
@@ -98,17 +99,17 @@ fn partition_table(
         .column("High watermark", "num", |(it, _)| known(it.high_watermark.get()))
         .column("Size", "num wide", |(it, _)| ui::size(it.log_bytes))
         .column("Records/s", "num wide", |(it, _)| ui::rate(rate(it)))
-        .column("State", "grow", |(it, trouble)| state(it, trouble))
+        .column("State", "grow", |(it, problems)| state(it, problems))
         .render()
 }
 
-fn state(it: &DescribedPartition, trouble: &str) -> Markup {
-    match trouble {
+fn state(it: &DescribedPartition, problems: &str) -> Markup {
+    match problems {
         "" => ui::badge(Tone::Good, "healthy"),
-        _ if it.leader == BrokerId::NONE || it.error.is_some() => ui::badge(Tone::Bad, trouble),
+        _ if it.leader == BrokerId::NONE || it.error.is_some() => ui::badge(Tone::Bad, problems),
         _ if it.moving.is_some() && topics::out_of_sync(it).next().is_none() => {
-            ui::badge(Tone::Plain, trouble)
+            ui::badge(Tone::Plain, problems)
         }
-        _ => ui::badge(Tone::Warn, trouble),
+        _ => ui::badge(Tone::Warn, problems),
     }
 }

@@ -34,7 +34,7 @@ impl<'a> Reader<'a> {
 pub(super) fn tab(viewer: &Viewer, topic: &str, page: Option<usize>) -> Markup {
     let groups = viewer.snapshot.figures.groups.iter();
     let mut readers: Vec<_> = groups.filter_map(|group| Reader::of(group, topic)).collect();
-    sort_by_key(&mut readers, |it| it.group.trouble());
+    sort_by_key(&mut readers, |it| it.group.sort_key());
     let paging = Paging::new(page, readers.len());
     let unknown = &viewer.snapshot.groups_unknown;
     let table = ui::ColumnTable::new("groups", paging.slice(&readers))

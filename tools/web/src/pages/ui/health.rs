@@ -124,7 +124,7 @@ pub(crate) fn strip(topics: &[&MonitoredTopic]) -> Markup {
         cell.iter().max_by_key(|(_, partition)| (Health::of(partition), tenths(partition)))
     });
     let present = |health: &Health| all.iter().any(|(_, it)| Health::of(it) == *health);
-    let troubles = [Health::Leaderless, Health::UnderReplicated, Health::Unknown];
+    let problems = [Health::Leaderless, Health::UnderReplicated, Health::Unknown];
     html! { div {
         div.strip.dense[all.len() > CELLS_MAX / 5] {
             @for (topic, it) in cells {
@@ -141,7 +141,7 @@ pub(crate) fn strip(topics: &[&MonitoredTopic]) -> Markup {
         }
         div.strip.legend {
             span { "idle " @for shade in 0..=SHADES { i class={ "s" (shade) } {} } " busiest" }
-            @for health in troubles.into_iter().filter(present) {
+            @for health in problems.into_iter().filter(present) {
                 span { i data-tone=(health.tone().name()) {} (health.words()) }
             }
             @if per_cell > 1 { span { "Each cell shows the worst of " (per_cell) " partitions." } }

@@ -355,7 +355,7 @@ fn protocols_do_not_mix_before_the_upgrade() {
         let (mut tester, _) = settled(&[first]);
         let request = Client::new("n", second).request(tester.topic);
         let mut round = with_context(&tester.world, tester.now, |context| {
-            tester.state.round(vec![request], &GroupContext { has_version_7: false, ..*context })
+            tester.state.round(vec![request], &GroupContext { has_maintenance: false, ..*context })
         });
         assert_eq!(round.records, []);
         assert!(round.answers.remove(0).unwrap_err().to_string().contains("below 7"));

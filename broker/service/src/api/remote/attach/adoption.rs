@@ -5,7 +5,7 @@ use thalweg_verdicts::table::attach as codes;
 use thalweg_verdicts::{Finding, Subject, Verdict};
 
 use super::facts::{
-    Adoption, SchemaFacts, SchemaObstacle, TopicChanges, Unfinished, partition_subject,
+    Adoption, SchemaBlocker, SchemaFacts, TopicChanges, Unfinished, partition_subject,
 };
 use crate::tiering::{KeptRecords, schemas_key};
 
@@ -23,13 +23,11 @@ fn add_schemas(verdict: &mut Verdict, schemas: &SchemaFacts) {
         let copy = Subject::Other(schemas_key(*name));
         verdict.add(Finding::new(codes::DAMAGED_SCHEMAS, copy).with("cause", cause));
     }
-    let Some(obstacle) = &schemas.obstacle else { return };
-    verdict.add(match obstacle {
-        SchemaObstacle::OtherRegistry => Finding::new(codes::OTHER_SCHEMAS, Subject::Everything),
-        SchemaObstacle::ForeignTopic => {
-            Finding::new(codes::UNRESTORED_SCHEMAS, Subject::Everything)
-        }
-        SchemaObstacle::Conflict(conflict) => {
+    let Some(blocker) = &schemas.blocker else { return };
+    verdict.add(match blocker {
+        SchemaBlocker::OtherRegistry => Finding::new(codes::OTHER_SCHEMAS, Subject::Everything),
+        SchemaBlocker::ForeignTopic => Finding::new(codes::UNRESTORED_SCHEMAS, Subject::Everything),
+        SchemaBlocker::Conflict(conflict) => {
             Finding::new(codes::SCHEMA_CONFLICT, Subject::Other(conflict.clone()))
         }
     });

@@ -61,14 +61,14 @@ pub(super) struct Adoption {
 pub(super) struct SchemaFacts {
     /// The newer copies that are damaged or missing, each with the reason.
     pub(super) damaged: Vec<(CatalogName, String)>,
-    pub(super) obstacle: Option<SchemaObstacle>,
-    /// The schemas in the store, unless there is an obstacle.
+    pub(super) blocker: Option<SchemaBlocker>,
+    /// The schemas in the store, unless there is a blocker.
     pub(super) restorable: Option<Arc<Registry>>,
     /// The number of their versions that this cluster lacks.
     pub(super) missing_versions: usize,
 }
 
-pub(super) enum SchemaObstacle {
+pub(super) enum SchemaBlocker {
     /// The store has no schemas, and the catalog's cluster had another registry than this cluster.
     OtherRegistry,
     /// `_schemas` is a mirror, or does not belong to the built-in registry.

@@ -12,7 +12,7 @@ use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_registry::Registry;
 use thalweg_tiering::Store;
 
-use super::facts::{SchemaFacts, SchemaObstacle};
+use super::facts::{SchemaBlocker, SchemaFacts};
 use crate::api::registry::{create_topic, leadership};
 use crate::api::remote::store::store_failed;
 use crate::api::{Failure, Services};
@@ -33,26 +33,26 @@ pub(super) async fn check_schemas(
     let Some(stored) = registry.map(Arc::new) else {
         let former = catalog.image().topic_named(SCHEMAS_TOPIC);
         let is_other = former.zip(topic).is_some_and(|(former, own)| former.id != own.id);
-        schemas.obstacle = is_other.then_some(SchemaObstacle::OtherRegistry);
+        schemas.blocker = is_other.then_some(SchemaBlocker::OtherRegistry);
         return Ok(schemas);
     };
     match topic {
         None => schemas.missing_versions = stored.version_count(),
         Some(topic) if !topic.is_registry() || topic.is_mirror() => {
-            schemas.obstacle = Some(SchemaObstacle::ForeignTopic);
+            schemas.blocker = Some(SchemaBlocker::ForeignTopic);
         }
         Some(_) => {
             let (leadership, facts) = leadership(services, &image).await?;
             match services.registry.restore(leadership, Arc::clone(&stored), facts, true).await {
                 Ok(versions) => schemas.missing_versions = versions,
                 Err(RegistryError::Conflict(conflict)) => {
-                    schemas.obstacle = Some(SchemaObstacle::Conflict(conflict));
+                    schemas.blocker = Some(SchemaBlocker::Conflict(conflict));
                 }
                 Err(error) => return Err(error.into()),
             }
         }
     }
-    schemas.restorable = schemas.obstacle.is_none().then_some(stored);
+    schemas.restorable = schemas.blocker.is_none().then_some(stored);
     Ok(schemas)
 }
 

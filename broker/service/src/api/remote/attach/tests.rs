@@ -12,7 +12,7 @@ use thalweg_verdicts::Code;
 use thalweg_verdicts::table::attach::{self, ACCEPT_UNREAD, DISCARD_LOCAL};
 
 use self::model::{AT, AdoptionWorld, BucketOwner, topic};
-use super::facts::{Adoption, Check, Facts, SchemaFacts, SchemaObstacle, TopicChanges, Unfinished};
+use super::facts::{Adoption, Check, Facts, SchemaBlocker, SchemaFacts, TopicChanges, Unfinished};
 use super::verdict::assess;
 use crate::tiering::{HiddenRange, Hiding, KeptRecords, Standing};
 
@@ -210,14 +210,14 @@ fn records_beyond_the_catalog_are_kept_or_unchecked() {
 }
 
 #[test]
-fn damaged_schemas_and_their_obstacle_are_both_named() {
-    for (obstacle, code) in [
-        (SchemaObstacle::OtherRegistry, attach::OTHER_SCHEMAS),
-        (SchemaObstacle::ForeignTopic, attach::UNRESTORED_SCHEMAS),
-        (SchemaObstacle::Conflict("id 1 is another schema".to_owned()), attach::SCHEMA_CONFLICT),
+fn damaged_schemas_and_their_blocker_are_both_named() {
+    for (blocker, code) in [
+        (SchemaBlocker::OtherRegistry, attach::OTHER_SCHEMAS),
+        (SchemaBlocker::ForeignTopic, attach::UNRESTORED_SCHEMAS),
+        (SchemaBlocker::Conflict("id 1 is another schema".to_owned()), attach::SCHEMA_CONFLICT),
     ] {
         let damaged = vec![(CatalogName { number: 1, random: 9 }, "it does not exist".to_owned())];
-        let schemas = SchemaFacts { damaged, obstacle: Some(obstacle), ..SchemaFacts::default() };
+        let schemas = SchemaFacts { damaged, blocker: Some(blocker), ..SchemaFacts::default() };
         let found = adoption_codes(Adoption { schemas, ..Adoption::default() });
         assert_eq!(found, [attach::DAMAGED_SCHEMAS, code]);
     }

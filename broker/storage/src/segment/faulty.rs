@@ -9,9 +9,9 @@ use thalweg_safeguards::MutexExt;
 /// The logs that have had damage or another fault since they were opened. A log stays listed after
 /// its repair, so damage that is found at the same moment cannot be missed.
 #[derive(Debug, Default)]
-pub struct TroubledLogs(Mutex<BTreeSet<TopicPartition>>);
+pub struct FaultyLogs(Mutex<BTreeSet<TopicPartition>>);
 
-impl TroubledLogs {
+impl FaultyLogs {
     pub fn insert(&self, partition: TopicPartition) {
         self.0.locked().insert(partition);
     }

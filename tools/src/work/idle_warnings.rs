@@ -21,28 +21,28 @@ enum IdleReason {
     Damage(String),
 }
 
-/// The obstacles about which the worker has warned.
-pub(super) struct Obstacles {
+/// The reasons about which the worker has warned.
+pub(super) struct IdleWarnings {
     /// The name of the queue, as a word of a command.
     queue: String,
     known: BTreeSet<IdleReason>,
 }
 
-impl Obstacles {
+impl IdleWarnings {
     pub(super) fn new(queue: &str) -> Self {
         Self { queue: values::shell_word(queue), known: BTreeSet::new() }
     }
 
-    /// Warns of new obstacles.
+    /// Warns of new reasons.
     pub(super) fn update(&mut self, details: &GroupDetails) {
-        let mut found = obstacles(details);
+        let mut found = idle_reasons(details);
         let is_paused = self.known.contains(&IdleReason::Paused);
         // Only the figures of a partition tell whether the queue is paused.
         if is_paused && details.queue.as_ref().is_none_or(Vec::is_empty) {
             found.insert(IdleReason::Paused);
         }
-        for obstacle in found.difference(&self.known) {
-            note(&format!("warning: {}", obstacle.text(&self.queue)));
+        for reason in found.difference(&self.known) {
+            note(&format!("warning: {}", reason.text(&self.queue)));
         }
         if is_paused && !found.contains(&IdleReason::Paused) {
             note(&format!("note: queue {} is resumed", self.queue));
@@ -61,7 +61,7 @@ impl Obstacles {
     }
 }
 
-fn obstacles(details: &GroupDetails) -> BTreeSet<IdleReason> {
+fn idle_reasons(details: &GroupDetails) -> BTreeSet<IdleReason> {
     let topics = &details.group.offsets;
     let of_partition = |partition: &QueuePartition| match partition.limit? {
         QueueLimit::Paused => Some(IdleReason::Paused),

@@ -55,9 +55,11 @@ pub(super) enum FullDiskCause {
 /// The blockers of one round, each with the number of partitions that it affects and the first of
 /// them.
 #[derive(Debug, Default)]
-pub(super) struct Obstacles(BTreeMap<(MoveReason, MoveBlocker), (usize, Option<TopicPartition>)>);
+pub(super) struct MoveBlockers(
+    BTreeMap<(MoveReason, MoveBlocker), (usize, Option<TopicPartition>)>,
+);
 
-impl Obstacles {
+impl MoveBlockers {
     pub(super) fn add(
         &mut self,
         reason: MoveReason,
