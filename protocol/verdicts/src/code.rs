@@ -39,6 +39,11 @@ pub struct Code {
     /// The advice to the user. It follows the sentence directly, so it begins with its own
     /// punctuation. It is empty if there is nothing to do.
     pub remedy: &'static str,
+    /// Advice that gets a line of its own. It may be empty.
+    pub hint: &'static str,
+    /// Whether the remedy or the hint advises the accepting option, so that a user who has given
+    /// the option gets neither.
+    pub advises_option: bool,
     /// The whole message once the user has given the accepting option. It is empty if the sentence
     /// is true for a step that goes on, too.
     pub accepted: &'static str,
@@ -53,12 +58,13 @@ impl Code {
 
 /// Declares the codes of one command, and lists them in `ALL`. A row has an optional meaning, the
 /// constant, the name, the certainty, the handling, the sentence, the remedy, and optionally the
-/// message for an accepted finding.
+/// fields `hint`, `advises_option` and `accepted`.
 macro_rules! codes {
     ($(
         $(#[doc = $meaning:literal])*
         $constant:ident = $name:literal, $certainty:ident, $handling:ident $(($option:expr))?,
-            $sentence:expr, $remedy:expr $(, accepted: $accepted:literal)?;
+            $sentence:expr, $remedy:expr $(, hint: $hint:expr)?
+            $(, advises_option: $advises_option:literal)? $(, accepted: $accepted:literal)?;
     )*) => {
         $(
             $(#[doc = $meaning])*
@@ -69,6 +75,8 @@ macro_rules! codes {
                 handling: $crate::Handling::$handling $(($option))?,
                 sentence: $sentence,
                 remedy: $remedy,
+                hint: [$($hint,)? ""][0],
+                advises_option: [$($advises_option,)? false][0],
                 accepted: concat!($($accepted)?),
             };
         )*

@@ -44,17 +44,19 @@ impl Finding {
     /// If the user has given the accepting option, prefers the code's message for that case, and
     /// leaves out a remedy that advises the option.
     pub(crate) fn message_about(&self, subjects: &str, given_options: &[&str]) -> String {
-        let Code { sentence, remedy, accepted, handling, .. } = *self.code;
-        let given = match handling {
-            Handling::RefuseWithout(option) if given_options.contains(&option) => Some(option),
-            _ => None,
+        let Code { sentence, remedy, hint, advises_option, accepted, handling, .. } = *self.code;
+        let is_accepted =
+            matches!(handling, Handling::RefuseWithout(option) if given_options.contains(&option));
+        let label = self.code.label();
+        let template = if is_accepted && !accepted.is_empty() {
+            format!("{accepted}{label}")
+        } else if is_accepted && advises_option {
+            format!("{sentence}{label}")
+        } else if hint.is_empty() {
+            format!("{sentence}{label}{remedy}")
+        } else {
+            format!("{sentence}{label}{remedy}\n  hint: {hint}")
         };
-        let (sentence, remedy) = match given {
-            Some(_) if !accepted.is_empty() => (accepted, ""),
-            Some(option) if remedy.contains(option) => (sentence, ""),
-            _ => (sentence, remedy),
-        };
-        let template = [sentence, &self.code.label(), remedy].concat();
         fill(&template, |name| if name == "subjects" { Some(subjects) } else { self.detail(name) })
     }
 

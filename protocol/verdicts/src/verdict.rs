@@ -159,10 +159,20 @@ mod tests {
 
     #[test]
     fn warning_does_not_advise_the_given_option() {
-        const ADVISING: &Code = &Code { remedy: "; add --force", ..*sample::LOST };
+        const ADVISING: &Code =
+            &Code { remedy: "; add --force", advises_option: true, ..*sample::LOST };
         let verdict = Verdict::from_iter([Finding::new(ADVISING, Subject::Everything)]);
         assert_eq!(verdict.rule(&[]).refusals, ["the step loses everything [lost]; add --force"]);
         assert_eq!(verdict.rule(&["--force"]).warnings, ["the step loses everything [lost]"]);
+    }
+
+    #[test]
+    fn hint_follows_the_remedy_on_its_own_line() {
+        const HINTED: &Code = &Code { hint: "copy {subjects}", ..*sample::LOST };
+        assert_eq!(
+            Finding::new(HINTED, Subject::Everything).message(),
+            "the step loses everything [lost]; save them\n  hint: copy everything"
+        );
     }
 
     #[test]

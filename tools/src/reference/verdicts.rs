@@ -82,6 +82,8 @@ fn repeated_name_and_unknown_option_are_found() {
         handling: Handling::RefuseWithout("--force"),
         sentence: "the step loses {subjects}",
         remedy: "",
+        hint: "",
+        advises_option: false,
         accepted: "",
     };
     let with_option = |long: &'static str| Command::new("step").arg(Arg::new(long).long(long));

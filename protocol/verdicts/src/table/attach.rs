@@ -12,7 +12,8 @@ codes! {
         "the catalog may replace records that this cluster has acknowledged, in {subjects}",
         ". Save them with `thalweg consume --format json`, and accept their loss with \
          --discard-local; --dry-run then lists them all. If another cluster has taken this \
-         cluster's store over by mistake, use --ignore-catalog instead";
+         cluster's store over by mistake, use --ignore-catalog instead",
+        advises_option: true;
 
     /// No record is replaced now, but a record that a producer writes during the attach would be.
     WRITABLE = "writable", Unknown, RefuseWithout(DISCARD_LOCAL),
@@ -20,7 +21,8 @@ codes! {
          catalog's offsets in {subjects}",
         ". That is usual in a drill, and for a topic that became tiered after the backup. The \
          search for losses is complete: stop the producers of these partitions, and confirm that \
-         with --discard-local";
+         with --discard-local",
+        advises_option: true;
 
     /// The owner of the store has deleted records that this cluster still has, for example from a
     /// backup.
@@ -28,7 +30,8 @@ codes! {
         "the catalog has deleted records that this cluster still has, although their retention \
          has not passed: {subjects}",
         ". To read them, restore the backup --without-tiering into another cluster. Accept their \
-         loss with --discard-local; --dry-run then lists them all";
+         loss with --discard-local; --dry-run then lists them all",
+        advises_option: true;
 
     /// Objects are missing or damaged, and the disks cannot fill the holes. A leader deletes the
     /// records that the catalog lists if its log is shorter than the catalog, differs from the
@@ -37,7 +40,8 @@ codes! {
         "the store lacks records whose last copy the attach may delete on this cluster's disks: \
          {subjects}",
         ". Put their objects back. Or save the records, copy the data folders, and accept the \
-         loss with --discard-local; --dry-run then lists them all";
+         loss with --discard-local; --dry-run then lists them all",
+        advises_option: true;
 
     /// The attach reads all records in the store that it may delete on the disks. The command
     /// continues while that advances, so it refuses only if the store is too slow for one request.
@@ -46,13 +50,15 @@ codes! {
          damaged block in {subjects}. Keep the backup or a copy of the data folders until \
          `thalweg remote verify --records` passes",
         ". Repeat the attach to continue, or allow a longer --timeout. To go on without these \
-         checks, add --accept-unread";
+         checks, add --accept-unread",
+        advises_option: true;
 
     GAP = "gap", Lost, RefuseWithout(DISCARD_LOCAL),
         "reads will fail at offsets that this cluster has used beyond the catalog's end, unless a \
          disk still has their records: {subjects}. Consumers must then seek past these offsets, \
          and backups need --skip-damaged. To avoid that, attach a new cluster instead",
-        ". Or accept the gap with --discard-local";
+        ". Or accept the gap with --discard-local",
+        advises_option: true;
 
     /// The cluster would take the store over without a topic that the store has. Somebody may have
     /// deleted the topic only to tidy up after a drill.
@@ -60,13 +66,15 @@ codes! {
         "this cluster has deleted topic {subjects}, which the store still has, and cannot bring a \
          deleted topic back",
         ". Take the store over with a new cluster, or go on without the topic with \
-         --discard-local; the store then keeps its objects";
+         --discard-local; the store then keeps its objects",
+        advises_option: true;
 
     IGNORED_STORE = "ignored-store", Lost, RefuseWithout(DISCARD_LOCAL),
         "this cluster has no lists of objects of its own, so --ignore-catalog would give up all \
          records in the store",
         ". Choose an intact catalog from `thalweg remote catalogs` with --catalog, give this \
-         cluster another prefix, or accept that with --discard-local";
+         cluster another prefix, or accept that with --discard-local",
+        advises_option: true;
 
     /// The store is an older copy, or another store. The disks may no longer have the records that
     /// only the later catalog lists.

@@ -8,8 +8,7 @@ pub const PRUNE: &str = "--prune";
 /// Lets the backup leave out damaged records.
 pub const SKIP_DAMAGED: &str = "--skip-damaged";
 
-const KEEP_OR_PRUNE: &str =
-    "\n  hint: back up into a new folder to keep them, or give them up with --prune";
+const KEEP_OR_PRUNE: &str = "back up into a new folder to keep them, or give them up with --prune";
 
 codes! {
     /// The folder has the backup of another cluster. A restored cluster counts as another cluster.
@@ -21,7 +20,7 @@ codes! {
     /// groups, and a restored broker would delete records by the outdated settings.
     LOST_METADATA = "lost-metadata", Unknown, Refuse,
         "the cluster has lost metadata, so the backup may have newer settings and groups",
-        "\n  hint: follow the advice of `thalweg cluster check`, and back up into a new folder \
+        "", hint: "follow the advice of `thalweg cluster check`, and back up into a new folder \
          until then";
 
     OUTDATED_SETTINGS = "outdated-settings", Unknown, Warn,
@@ -41,36 +40,37 @@ codes! {
     /// The backup has a topic that the user of this run may not see, or that `--topic` does not
     /// name. A pruned topic stays in an earlier state.
     MISSING_TOPIC = "missing-topic", Lost, RefuseWithout(PRUNE),
-        "the backup would lose {topics} that this run leaves out: {subjects}", KEEP_OR_PRUNE,
+        "the backup would lose {topics} that this run leaves out: {subjects}",
+        "", hint: KEEP_OR_PRUNE,
         accepted: "this run gives up {topics} that it leaves out: {subjects}";
 
     /// A topic has fewer partitions than in the backup, as after a start from an older data folder.
     MISSING_PARTITION = "missing-partition", Lost, RefuseWithout(PRUNE),
         "the backup would lose partitions of topic {topic} that the cluster has lost",
-        KEEP_OR_PRUNE,
+        "", hint: KEEP_OR_PRUNE,
         accepted: "this run gives up partitions of topic {topic} that the cluster has lost";
 
     /// The backup has users, but this run has `--without-users`, or the cluster has no security.
     MISSING_USERS = "missing-users", Lost, RefuseWithout(PRUNE),
-        "the backup would lose its users, ACLs and quotas", KEEP_OR_PRUNE,
+        "the backup would lose its users, ACLs and quotas", "", hint: KEEP_OR_PRUNE,
         accepted: "this run gives up the backup's users, ACLs and quotas";
 
     HIDDEN_GROUP = "hidden-group", Lost, RefuseWithout(PRUNE),
         "the backup would lose {groups} for which this user lacks the right describe: {subjects}",
-        KEEP_OR_PRUNE,
+        "", hint: KEEP_OR_PRUNE,
         accepted: "this run gives up {groups} for which this user lacks the right describe: \
          {subjects}";
 
     HIDDEN_SETTINGS = "hidden-settings", Lost, RefuseWithout(PRUNE),
         "the backup would lose the cluster's settings, for which this user lacks the right \
          describe-configs",
-        KEEP_OR_PRUNE,
+        "", hint: KEEP_OR_PRUNE,
         accepted: "this run gives up the cluster's settings, for which this user lacks the right \
          describe-configs";
 
     DROPPED_HISTORY = "dropped-history", Lost, RefuseWithout(PRUNE),
         "the backup would lose the older records of {topics} with --without-remote: {subjects}",
-        KEEP_OR_PRUNE,
+        "", hint: KEEP_OR_PRUNE,
         accepted: "this run gives up the older records of {topics} with --without-remote: \
          {subjects}";
 
@@ -111,8 +111,7 @@ codes! {
     /// unclean election, an attach, and a start from an older data folder.
     LOST_RECORDS = "lost-records", Lost, RefuseWithout(PRUNE),
         "{partition}: the backup has records that the cluster has lost",
-        ", so it was not changed\n  hint: back up into a new folder to keep them, or give them up \
-         with --prune",
+        ", so it was not changed", hint: KEEP_OR_PRUNE,
         accepted: "{partition}: this run gives up the backup's records that the cluster has lost";
 
     /// The end of the copy could not be read in the log, so the run has appended to the copy
@@ -126,14 +125,15 @@ codes! {
     /// The cluster cannot read these records. Wait for their repair if the topic has replicas.
     DAMAGED_RECORDS = "damaged-records", Lost, RefuseWithout(SKIP_DAMAGED),
         "{partition}: offsets {first} to {last} are damaged in the cluster",
-        "\n  hint: --skip-damaged backs up all other records";
+        "", hint: "--skip-damaged backs up all other records",
+        advises_option: true;
 
     /// The run copies the whole partition again, as it does for each compacted topic. It would
     /// replace records of the backup by a lost range.
     LAST_COPY = "last-copy", Unknown, RefuseWithout(PRUNE),
         "{partition}: the backup may have the last intact copy of offsets {first} to {last}, \
          which this run would replace",
-        KEEP_OR_PRUNE,
+        "", hint: KEEP_OR_PRUNE,
         accepted: "{partition}: this run gives up offsets {first} to {last}, of which the backup \
          may have the last intact copy";
 
@@ -154,7 +154,7 @@ codes! {
     /// An unclean election or an attach has put other records at the offsets of finished jobs.
     REPLACED_JOBS = "replaced-jobs", Lost, Refuse,
         "{subjects}: the log was replaced during the run, so a restored queue would skip jobs",
-        "\n  hint: run the command again";
+        "", hint: "run the command again";
 
     UNCOMPARED_JOBS = "uncompared-jobs", Unknown, Warn,
         "{subjects}: its queues may skip jobs after a restore, if an attach or an unclean \
@@ -171,7 +171,7 @@ codes! {
     HIDDEN_SCHEMAS = "hidden-schemas", Lost, Warn,
         "the backup lacks the schemas of its records, because this user may not read topic \
          _schemas",
-        "\n  hint: an admin allows it with `thalweg user grant NAME --read _schemas`";
+        "", hint: "an admin allows it with `thalweg user grant NAME --read _schemas`";
 
     ONLY_IN_STORE = "only-in-store", Lost, Warn,
         "the older records of tiered topics are only in their store, so this backup does not \
@@ -183,7 +183,8 @@ codes! {
     /// an earlier state, unless it was empty.
     DELETED_TOPIC = "deleted-topic", Lost, RefuseWithout(PRUNE),
         "the backup is up to date, but it keeps {topics} that the cluster has deleted: {subjects}",
-        "\n  hint: after a mistake, see `thalweg trash list`; otherwise give them up with --prune",
+        "",
+        hint: "after a mistake, see `thalweg trash list`; otherwise give them up with --prune",
         accepted: "this run gives up {topics} that the cluster has deleted: {subjects}";
 
     /// The backup follows the deletions of the cluster. Retention is the usual cause, so the

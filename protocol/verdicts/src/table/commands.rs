@@ -40,6 +40,17 @@ mod tests {
     ];
 
     #[test]
+    fn code_that_advises_its_option_declares_that() {
+        let codes = COMMANDS.iter().flat_map(|command| command.codes);
+        for code in codes.filter(|code| code.accepted.is_empty()) {
+            let advice = [code.remedy, code.hint].concat();
+            let advises_option =
+                matches!(code.handling, Handling::RefuseWithout(option) if advice.contains(option));
+            assert_eq!(code.advises_option, advises_option, "{}", code.name);
+        }
+    }
+
+    #[test]
     fn only_released_warnings_may_warn_of_a_loss() {
         let released: Vec<_> = include_str!("released_warnings.txt").lines().collect();
         for CommandCodes { name, codes } in COMMANDS {

@@ -18,7 +18,8 @@ codes! {
     /// them.
     INVALID_RECORDS = "invalid-records", Lost, Refuse,
         "the deleted topic refuses a record of {subjects}: {cause}",
-        "\n  hint: if only a schema is missing, register it and repeat the merge; otherwise keep the topics apart with --displace NAME";
+        "", hint: "if only a schema is missing, register it and repeat the merge; otherwise keep \
+         the topics apart with --displace NAME";
 
     /// Kafka's consumers keep their positions by the name of a topic. The merge makes the members
     /// of groups look their offsets up again, but cannot reach a consumer that assigns its

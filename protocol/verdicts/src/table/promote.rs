@@ -7,7 +7,8 @@ codes! {
     /// The command waits for the log ends of all in-sync replicas.
     UNPROVEN_END = "unproven-end", Unknown, RefuseWithout("--accept-unproven"),
         "the source's end of partition {partition} of topic {topic} is unproven{others}: {cause}",
-        "; --accept-unproven promotes without that evidence";
+        "; --accept-unproven promotes without that evidence",
+        advises_option: true;
     LATE_MIRROR = "late-mirror", Lost, RefuseWithout("--exclude"),
         "topic {topic} has got its mirror meanwhile",
         "; stop its producers, and repeat the command";

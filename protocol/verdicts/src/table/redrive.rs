@@ -39,14 +39,16 @@ codes! {
     FORGOTTEN = "forgotten", Unknown, RefuseWithout(FORCE),
         "{letters} cannot be redriven: the queue has forgotten its earlier redrives, for example \
          by a reset, so a job could run twice",
-        ". `thalweg queue redrive` with `--force` accepts that risk for {positions}";
+        ". `thalweg queue redrive` with `--force` accepts that risk for {positions}",
+        advises_option: true;
 
     /// `migrate rescue` has brought the letter from the source. Force it only if its job has not
     /// succeeded here; otherwise name the other letters. A letter needs the option only once.
     RESCUED = "rescued", Unknown, RefuseWithout(FORCE),
         "{letters} cannot be redriven: the job of a rescued letter has died in another cluster, \
          and may have succeeded here, so it could run twice",
-        ". `thalweg queue redrive` with `--force` accepts that risk for {positions}";
+        ". `thalweg queue redrive` with `--force` accepts that risk for {positions}",
+        advises_option: true;
 
     /// A part of the dead-letter topic is damaged, deleted, or behind an open transaction.
     UNREAD = "unread", Unknown, Refuse, "letters were not read in {gaps}", "";

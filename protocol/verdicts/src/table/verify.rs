@@ -14,7 +14,8 @@ const OFFSETS_FOLLOW: &str = "; repeat this after `migrate --once`, or while the
 codes! {
     NO_MIRROR = "no-mirror", Lost, RefuseWithout("--exclude"),
         "topic {topic} has no mirror",
-        "; the copier creates it or says why not, and --exclude leaves it out";
+        "; the copier creates it or says why not, and --exclude leaves it out",
+        advises_option: true;
     NAME_TAKEN = "name-taken", Lost, RefuseWithout("--exclude"),
         "topic {topic} is not copied: {cause}", "";
     /// The records have expired in the source, or were deleted there. Nothing brings them back.
@@ -43,7 +44,8 @@ codes! {
          unless MirrorMaker has brought them from here";
     RECORDS_OF_DELETED_TOPIC = "records-of-deleted-topic", Lost, RefuseWithout("--exclude"),
         "the source has new records in topic {topic}, which was promoted and then deleted here",
-        "; copy it again after `thalweg migrate forget {topic}`, or add --exclude";
+        "; copy it again after `thalweg migrate forget {topic}`, or add --exclude",
+        advises_option: true;
     /// The source's topic is not the topic from which the records were copied. The message goes on
     /// like `other-topic` or `former-mirror` of `migrate rescue`.
     SOURCE_REPLACED = "source-replaced", Unknown, RefuseWithout("--exclude"),
@@ -59,13 +61,15 @@ codes! {
         "group {group} is not copied: {cause}", "";
     GROUP_IN_BOTH = "group-in-both", Lost, RefuseWithout("--exclude-group"),
         "group {group} has run in both clusters, so it would repeat or skip records: {offsets}",
-        GROUP_REMEDY;
+        GROUP_REMEDY,
+        advises_option: true;
     GROUP_WITHOUT_COPY = "group-without-copy", Unknown, RefuseWithout("--exclude-group"),
         "group {group} has its own commit here in partition {partition} of topic {topic}, and no \
          copy of the source's offset, which is {offset}, is recorded: either the group began here \
          without that offset, and would repeat or skip records, or its copier lacked the rights to \
          record the copy in topic {state_topic}",
-        GROUP_REMEDY;
+        GROUP_REMEDY,
+        advises_option: true;
     /// A rehearsal after the group's last commit in the source leaves the same offsets as a move.
     /// Only you can tell them apart.
     GROUP_AHEAD = "group-ahead", Unknown, Warn,

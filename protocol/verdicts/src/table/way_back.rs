@@ -6,7 +6,8 @@ use crate::code::codes;
 codes! {
     /// A cluster leaves out the topics and groups that a user may not describe, without an error.
     HIDDEN = "hidden", Unknown, RefuseWithout("--force"),
-        verify::HIDDEN.sentence, "; use an admin's {login}; --force accepts this";
+        verify::HIDDEN.sentence, "; use an admin's {login}; --force accepts this",
+        advises_option: true;
     INTERNAL_NAME = "internal-name", Unknown, Warn,
         "MirrorMaker may leave out topic {topic} as internal, without a message",
         "; then copy its new records with a consumer and a producer";
@@ -51,7 +52,8 @@ codes! {
     RECORDS_ONLY_THERE = "records-only-there", Lost, RefuseWithout("--force"),
         "the source has records that are not here, in {subjects}",
         "; if MirrorMaker has run, it needs no new starts; otherwise {alternative}, or let the \
-         groups skip those records with --force";
+         groups skip those records with --force",
+        advises_option: true;
     /// The first record without a copy counts, and all later records. After a compaction in the
     /// source, the keys without their last values count.
     RECORDS_MISSING = "records-missing", Lost, Refuse,
