@@ -4,8 +4,8 @@
 use bytes::Bytes;
 use thalweg_protocol::batch::{
     Attributes, Batch, BatchBuilder, BatchError, BatchHeader, BatchLimits, BriefCheck, Compression,
-    HEADER_BYTES, NO_HEADERS, Recompressor, RecordFault, RefusedRecord, Scratch, check_briefly,
-    check_produced, check_transactional,
+    HEADER_BYTES, NO_HEADERS, Recompressor, RecordFault, Scratch, check_briefly, check_produced,
+    check_transactional,
 };
 use thalweg_protocol::{
     ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs,
@@ -280,17 +280,6 @@ fn offset_deltas_must_be_consecutive() {
         assert_eq!(error.record_indexes(), [index]);
         refuse(&deltas(found), &error, ErrorCode::InvalidRecord, &["offset delta"]);
     }
-}
-
-#[test]
-fn clients_find_the_refused_record_in_the_message() {
-    let named = |error: BatchError| RefusedRecord::named_in(&format!("orders-0: {error}"));
-    let late = BatchError::Timestamp { index: 12, found: 9, timestamp_min: 0, timestamp_max: 5 };
-    assert_eq!(named(late), Some(RefusedRecord(12)));
-    assert_eq!(named(BatchError::KeyMissing { indexes: vec![3, 4] }), Some(RefusedRecord(3)));
-    assert_eq!(named(BatchError::Missing { record_count: 2, found: 1 }), None);
-    // Released clients rely on this wording.
-    assert_eq!(RefusedRecord(3).to_string(), "record 3:");
 }
 
 /// Sarama sent -1 until 2025.

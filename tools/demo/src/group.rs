@@ -6,17 +6,18 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde::Serialize;
-use thalweg_client::{AdminError, Client, DescribedGroup, DescribedOffset, GroupState};
+use thalweg_client::{
+    Admin, AdminError, Client, DescribedGroup, DescribedOffset, ErrorCode, GroupState,
+};
 use thalweg_command::console::Console;
 use thalweg_command::runtime::spawn;
 use thalweg_command::table::Table;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::released_wording::joined_member;
 use thalweg_operations::values::{self, grouped};
 use thalweg_safeguards::MutexExt;
-use tokio::io::{AsyncBufReadExt, BufReader, Lines};
-use tokio::process::{Child, ChildStderr, Command};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::{Child, Command};
 use tokio::time::{interval, timeout};
 
 use super::narrate::{detail, good};
@@ -27,6 +28,9 @@ const MEMBERS: usize = 3;
 
 /// Time limit of each step.
 const WAIT_MAX: Duration = Duration::from_secs(20);
+
+/// The interval at which the group is described.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How often each event was printed, by partition and offset.
 type Counts = BTreeMap<(i32, i64), u64>;
@@ -59,19 +63,18 @@ pub(super) struct GroupOutcome {
 }
 
 impl Members {
-    /// Starts three processes of this program.
-    pub(super) async fn start(address: &str) -> Result<Self, Failure> {
+    /// Starts three processes of this program, one after the other, so that each new member of the
+    /// group belongs to a known process.
+    pub(super) async fn start(address: &str, admin: &Admin) -> Result<Self, Failure> {
         let counted = SharedCounts::default();
-        let mut starting = Vec::new();
-        for _ in 0..MEMBERS {
-            starting.push(Joining::start(address, &counted)?);
-        }
         let mut members = Vec::new();
-        for Joining { child, pid, mut errors } in starting {
-            let id = timeout(WAIT_MAX, joined(&mut errors)).await.ok().flatten();
-            let id = id.ok_or_else(|| Failure::failed("a member did not join the group"))?;
-            // Keep reading the output, so that the member never blocks on it.
-            spawn(async move { while let Ok(Some(_)) = errors.next_line().await {} });
+        let mut known = member_ids(admin).await?;
+        for _ in 0..MEMBERS {
+            let child = start_consumer(address, &counted)?;
+            let joined = timeout(WAIT_MAX, new_member_id(admin, &known)).await;
+            let id = joined.map_err(|_| Failure::failed("a member did not join the group"))??;
+            known.insert(id.clone());
+            let pid = child.id().unwrap_or_default();
             members.push(Member { child, pid, id });
         }
         Ok(Self { members, counted })
@@ -123,7 +126,7 @@ impl Members {
         what: &str,
         condition: impl Fn(&DescribedGroup, &Counts) -> bool,
     ) -> Result<DescribedGroup, Failure> {
-        let mut ticks = interval(Duration::from_millis(20));
+        let mut ticks = interval(POLL_INTERVAL);
         let admin = client.admin();
         let asking = async {
             loop {
@@ -230,54 +233,54 @@ impl Members {
     }
 }
 
-/// The process of a member that has yet to print its id.
-struct Joining {
-    child: Child,
-    pid: u32,
-    errors: Lines<BufReader<ChildStderr>>,
+/// Starts `thalweg consume` as a member of the group, and counts the events that it prints.
+fn start_consumer(address: &str, counted: &SharedCounts) -> Result<Child, Failure> {
+    let failed = |error| Failure::failed(format!("cannot start a member: {error}"));
+    let program = std::env::current_exe().map_err(failed)?;
+    let mut child = Command::new(program)
+        .args(["consume", TOPIC, "--group", GROUP, "--follow", "--format", "%p %o"])
+        .args(["--broker", address, "--output", "table"])
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        // Ctrl-C goes to the demo, which then ends its members.
+        .process_group(0)
+        .kill_on_drop(true)
+        .spawn()
+        .map_err(failed)?;
+    let pipe = || failed(std::io::ErrorKind::BrokenPipe.into());
+    let out = child.stdout.take().ok_or_else(pipe)?;
+    let counted = Arc::clone(counted);
+    spawn(async move {
+        let mut lines = BufReader::new(out).lines();
+        while let Ok(Some(line)) = lines.next_line().await {
+            if let Some(position) = partition_and_offset(&line) {
+                let mut counted = counted.locked();
+                *counted.entry(position).or_default() += 1;
+            }
+        }
+    });
+    Ok(child)
 }
 
-impl Joining {
-    fn start(address: &str, counted: &SharedCounts) -> Result<Self, Failure> {
-        let failed = |error| Failure::failed(format!("cannot start a member: {error}"));
-        let program = std::env::current_exe().map_err(failed)?;
-        let mut child = Command::new(program)
-            .args(["consume", TOPIC, "--group", GROUP, "--follow", "--format", "%p %o"])
-            .args(["--broker", address, "--output", "table"])
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            // Ctrl-C goes to the demo, which then ends its members.
-            .process_group(0)
-            .kill_on_drop(true)
-            .spawn()
-            .map_err(failed)?;
-        let pipe = || failed(std::io::ErrorKind::BrokenPipe.into());
-        let out = child.stdout.take().ok_or_else(pipe)?;
-        let errors = child.stderr.take().ok_or_else(pipe)?;
-        let counted = Arc::clone(counted);
-        spawn(async move {
-            let mut lines = BufReader::new(out).lines();
-            while let Ok(Some(line)) = lines.next_line().await {
-                if let Some(position) = partition_and_offset(&line) {
-                    let mut counted = counted.locked();
-                    *counted.entry(position).or_default() += 1;
-                }
-            }
-        });
-        let pid = child.id().unwrap_or_default();
-        Ok(Self { child, pid, errors: BufReader::new(errors).lines() })
+/// The ids of the group's members. The group does not exist before its first member joins.
+async fn member_ids(admin: &Admin) -> Result<BTreeSet<String>, AdminError> {
+    match admin.describe_group(GROUP).await {
+        Ok(group) => Ok(group.members.into_iter().map(|it| it.member).collect()),
+        Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => Ok(BTreeSet::new()),
+        Err(error) => Err(error),
     }
 }
 
-/// The member's id, taken from its output.
-async fn joined(errors: &mut Lines<BufReader<ChildStderr>>) -> Option<String> {
-    while let Ok(Some(line)) = errors.next_line().await {
-        if let Some(id) = joined_member(&line) {
-            return Some(id.to_owned());
+/// Waits for a member that is not among the `known` members, and returns its id.
+async fn new_member_id(admin: &Admin, known: &BTreeSet<String>) -> Result<String, AdminError> {
+    let mut ticks = interval(POLL_INTERVAL);
+    loop {
+        ticks.tick().await;
+        if let Some(id) = member_ids(admin).await?.into_iter().find(|id| !known.contains(id)) {
+            return Ok(id);
         }
     }
-    None
 }
 
 fn partition_and_offset(line: &str) -> Option<(i32, i64)> {

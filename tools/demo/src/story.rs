@@ -270,7 +270,7 @@ impl Stage<'_> {
             "Three consumers share the topic, and one is killed",
             "processes of group demo",
         )?;
-        let members = Members::start(&broker.address).await?;
+        let members = Members::start(&broker.address, &self.client.admin()).await?;
         let tally = Arc::new(PublishProgress::default());
         let round = self.round(3, &tally);
         members.read_through_a_kill(self.console, &self.client, round, &tally).await

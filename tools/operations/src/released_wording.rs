@@ -1,10 +1,9 @@
 //! The only place that takes facts from sentences.
 //!
-//! A released broker has no field for these facts in its responses, and the released errors of the
-//! client library cannot get one. So their wording is a part of the protocol, and must not change.
+//! A released broker has no field for these facts in its responses. The client library reports some
+//! failures of its own in the same form, such as `AdminError::Refused`, and those released variants
+//! cannot get a field either. So the wording is a part of the protocol, and must not change.
 //! `tools/tests/cli/command_line/released_wording.rs` ties each function to its source.
-//!
-//! The client library itself reads one such fact, with `RefusedRecord` of `thalweg-protocol`.
 
 use thalweg_client::access::ANONYMOUS;
 use thalweg_client::{BrokerId, ErrorCode, SecurityProblem};
@@ -62,6 +61,13 @@ pub fn part_without_schema_id(message: &str) -> Option<&'static str> {
     ["key", "value"].into_iter().find(lacks_id)
 }
 
+/// The index in its batch of the record for which a broker has refused the batch.
+pub fn refused_record(message: &str) -> Option<u32> {
+    let (_, rest) = message.split_once("record ")?;
+    let (index, _) = rest.split_once(':')?;
+    index.parse().ok()
+}
+
 /// Whether the lenient policy would let a registry accept an incompatible JSON Schema.
 pub fn needs_lenient_policy(message: &str) -> bool {
     message.contains("compatibilityPolicy")
@@ -99,10 +105,4 @@ pub fn security_problem(message: &str) -> Option<(SecurityProblem, String)> {
     let problem = SecurityProblem::ALL.iter().find(|problem| message.contains(problem.remedy()))?;
     let cause = message.replace(&format!("; {}", problem.remedy()), "");
     Some((*problem, cause.replace(&format!(" ({})", ErrorCode::AuthenticationFailed), "")))
-}
-
-/// The member's id in the line that `thalweg consume --group` prints once it has joined. The demo
-/// runs that command as a child process.
-pub fn joined_member(line: &str) -> Option<&str> {
-    line.split_once(": joined as member ").map(|(_, id)| id)
 }

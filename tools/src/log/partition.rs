@@ -412,7 +412,7 @@ impl Check<'_> {
             FileFinding::of_bytes(current.path, range.from, range.to, range.reason.clone());
         let is_last_tail = range.is_tail && current.end.is_none();
         let was_synced = self.partition.recovery_point.is_none_or(|point| expected < point);
-        if is_last_tail && range.reason == "zeros" {
+        if is_last_tail && range.begins_with_zeros {
             self.findings
                 .notes
                 .push(FileFinding { what: "zeros behind the last batch".to_owned(), ..finding });

@@ -45,10 +45,16 @@ pub(super) struct BadRange {
     pub(super) to: u64,
     /// The reason why no valid batch starts here.
     pub(super) reason: String,
+    /// Whether the bytes begin with zeros instead of a header.
+    pub(super) begins_with_zeros: bool,
     /// The offset that was expected here; -1 at the start.
     pub(super) expected: Offset,
     /// Whether no valid batch follows in the file.
     pub(super) is_tail: bool,
+}
+
+fn is_zeroed_header(bytes: &[u8]) -> bool {
+    bytes == [0; HEADER_BYTES]
 }
 
 #[derive(Debug)]
@@ -98,11 +104,13 @@ impl SegmentScanner {
                 Ok(Some(SegmentItem::Batch(PositionedBatch { position: from, batch })))
             }
             Err(reason) => {
+                let begins_with_zeros = is_zeroed_header(self.bytes(from, HEADER_BYTES)?);
                 let to = self.next_good(from + 1)?;
                 self.position = to;
                 let expected = self.expected;
                 let is_tail = to == self.end;
-                Ok(Some(SegmentItem::Bad(BadRange { from, to, reason, expected, is_tail })))
+                let range = BadRange { from, to, reason, begins_with_zeros, expected, is_tail };
+                Ok(Some(SegmentItem::Bad(range)))
             }
         }
     }
@@ -119,7 +127,7 @@ impl SegmentScanner {
         if head.len() < HEADER_BYTES {
             return Ok(Err(format!("{left} bytes are left, a batch has at least {HEADER_BYTES}")));
         }
-        if head.iter().all(|byte| *byte == 0) {
+        if is_zeroed_header(head) {
             return Ok(Err("zeros".to_owned()));
         }
         let header = match BatchHeader::decode(head) {

@@ -25,7 +25,6 @@ use thalweg_client::{AdminError, Client, ErrorCode, Job, WorkerBuilder};
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
-use thalweg_operations::FailureKind;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 use thalweg_registry_client::DecodedRecord;
@@ -305,7 +304,7 @@ impl WorkerState {
         let Report { name, ending, unconfirmed } = match report {
             Ok(report) => report,
             Err(error) => {
-                return self.fail(Failure::quoting(FailureKind::Other, &error.to_string()));
+                return self.fail(Failure::from_error(error));
             }
         };
         let (counter, text) = match (ending, unconfirmed) {

@@ -1,13 +1,13 @@
 //! Finds the record because of which a broker has refused a whole batch.
 
 use thalweg_client::{Receipt, SendError};
-use thalweg_protocol::batch::RefusedRecord;
+
+use crate::released_wording::refused_record;
 
 /// The index in its batch of the record that a refusal names.
 pub fn invalid_index(error: &SendError) -> Option<u32> {
     let SendError::Refused { message, .. } = error else { return None };
-    let RefusedRecord(index) = RefusedRecord::named_in(message)?;
-    u32::try_from(index).ok()
+    refused_record(message)
 }
 
 /// The refusal of a batch, if the record of this receipt has caused it.

@@ -35,10 +35,9 @@ pub fn overtaking_warnings<'a>(
         let reason = match timeout(LOOKUP_MAX, find(admin, topics)).await {
             Ok(Ok(warnings)) => return warnings,
             Ok(Err(error)) if is_forbidden(&error) => return Vec::new(),
-            Ok(Err(error)) => Failure::from(error).into_text(),
+            Ok(Err(error)) => Failure::from(error).without_hints().into_text(),
             Err(_) => format!("no answer within {}", values::span(LOOKUP_MAX)),
         };
-        let reason = reason.lines().next().unwrap_or_default();
         vec![format!(
             "warning: it is not known whether an ordered queue has a backlog, which new jobs could overtake: {reason}"
         )]

@@ -6,9 +6,9 @@
 use thalweg_client::{AdminError, BrokerId, Client, NewTopic, PartitionIndex, TopicName};
 use thalweg_cluster::Refusal;
 use thalweg_groups::GroupError;
-use thalweg_harness::member::MemberProcess;
 use thalweg_harness::{Broker, Ran};
 use thalweg_operations::released_wording as wording;
+use thalweg_protocol::batch::{BatchError, RefusedRecord};
 use thalweg_verdicts::table::attach;
 use thalweg_verdicts::{Finding, Subject};
 
@@ -77,14 +77,13 @@ async fn denial_names_the_anonymous_user() {
 }
 
 #[test]
-fn member_prints_its_id() {
-    let (_folder, broker) = broker();
-    run(&broker, "topic create orders").good();
-    let member = MemberProcess::start(&broker, "orders", "billing", &[]);
-    let id = member.id();
-    assert!(
-        member.output().err.iter().any(|line| wording::joined_member(line) == Some(id.as_str()))
-    );
+fn refused_batch_names_its_record() {
+    let named = |error: BatchError| wording::refused_record(&format!("orders-0: {error}"));
+    let late = BatchError::Timestamp { index: 12, found: 9, timestamp_min: 0, timestamp_max: 5 };
+    assert_eq!(named(late), Some(12));
+    assert_eq!(named(BatchError::KeyMissing { indexes: vec![3, 4] }), Some(3));
+    assert_eq!(named(BatchError::Missing { record_count: 2, found: 1 }), None);
+    assert_eq!(RefusedRecord(3).to_string(), "record 3:");
 }
 
 #[test]
