@@ -1,6 +1,5 @@
 //! The HTTP port of a broker, with the TLS and the login that its metrics need.
 
-use std::error::Error;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,40 +57,43 @@ impl HttpPort {
 
     /// The text of `/metrics`.
     pub(super) async fn metrics(&self) -> Result<String, Failure> {
-        let reason = match timeout(RESPONSE_TIME_MAX, self.get("/metrics")).await {
+        let failure = match timeout(RESPONSE_TIME_MAX, self.get("/metrics")).await {
             Ok(Ok((200, text))) => return Ok(text),
             Ok(Ok((400..=403 | 426 | 429 | 503, text))) => {
                 let refusal: String = text.trim().chars().take(QUOTED_MAX).collect();
-                let hint = self.login.as_ref().err().map(|it| format!("\n  hint: {it}"));
-                printable(&refusal) + &hint.unwrap_or_default()
+                Failure::failed(printable(&refusal)).with_hints(self.login.as_ref().err().copied())
             }
-            Ok(Ok(_)) => "expected the HTTP port of a broker".to_owned(),
-            Ok(Err(error)) => error.to_string(),
-            Err(_elapsed) => "no answer in time".to_owned(),
+            Ok(Ok(_)) => Failure::failed("expected the HTTP port of a broker"),
+            Ok(Err(failure)) => failure,
+            Err(_elapsed) => Failure::failed("no answer in time"),
         };
-        Err(Failure::failed(format!("cannot read the metrics at {self}/metrics: {reason}")))
+        Err(failure.map_text(|cause| format!("cannot read the metrics at {self}/metrics: {cause}")))
     }
 
-    async fn get(&self, path: &str) -> Result<(u16, String), Box<dyn Error + Send + Sync>> {
+    async fn get(&self, path: &str) -> Result<(u16, String), Failure> {
         let authorization = match self.login.clone().ok().flatten() {
             Some(LoginSecret::Password { user, password }) => {
                 Some(format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))))
             }
-            Some(LoginSecret::Token(file)) => Some(format!("Bearer {}", file.current().await?)),
+            Some(LoginSecret::Token(file)) => {
+                Some(format!("Bearer {}", file.current().await.map_err(Failure::from_error)?))
+            }
             None => None,
         };
         let address = self.address.to_string();
-        let socket = TcpStream::connect(&address).await?;
+        let socket = TcpStream::connect(&address).await.map_err(Failure::from_error)?;
         let stream = match self.tls.clone() {
             Some(tls) => {
-                let name = server_name(&self.address.host)?;
-                let connected = Stream::connect(socket, tls, name).await;
-                let hint = "for a port without TLS, write --http http://HOST:PORT";
-                connected.map_err(|error| format!("TLS failed: {error}\n  hint: {hint}"))?
+                let name = server_name(&self.address.host).map_err(Failure::from_error)?;
+                Stream::connect(socket, tls, name).await.map_err(|error| {
+                    Failure::failed(format!("TLS failed: {error}"))
+                        .with_hint("for a port without TLS, write --http http://HOST:PORT")
+                })?
             }
             None => Stream::plain(socket),
         };
-        Ok(get_over(stream, &address, path, authorization.as_deref()).await?)
+        let response = get_over(stream, &address, path, authorization.as_deref()).await;
+        response.map_err(Failure::from_error)
     }
 }
 

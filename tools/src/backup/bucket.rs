@@ -336,8 +336,9 @@ impl Requests {
             found => found.map_err(|error| self.failure(&error))?,
         };
         let stored = StoredManifest::decode(&String::from_utf8_lossy(&found.bytes));
-        let stored = stored
-            .map_err(|reason| Failure::failed(format!("{}/{MANIFEST_FILE} {reason}", self.url)))?;
+        let stored = stored.map_err(|failure| {
+            failure.map_text(|cause| format!("{}/{MANIFEST_FILE} {cause}", self.url))
+        })?;
         Ok(Some((stored, found.version)))
     }
 
@@ -348,9 +349,8 @@ impl Requests {
         if top.objects.iter().any(|it| it.name == MANIFEST_FILE) {
             Err(self.overtaken())
         } else if top.folders.iter().any(|it| run_of(it).is_some()) {
-            Err(Failure::failed(format!(
-                "the backup in {url} has lost its {MANIFEST_FILE}{REPLACE_HINT}"
-            )))
+            let cause = format!("the backup in {url} has lost its {MANIFEST_FILE}");
+            Err(Failure::failed(cause).with_hint(REPLACE_HINT))
         } else if top.objects.is_empty() && top.folders.iter().all(|it| it == LOST_AND_FOUND) {
             Ok(())
         } else {

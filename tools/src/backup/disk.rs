@@ -90,9 +90,8 @@ impl Disk {
         // and then there is a journal.
         if !has_file && !disk.journal().exists() && !disk.named(is_run)?.is_empty() {
             let path = path.display();
-            return Err(Failure::failed(format!(
-                "the backup in {path} has lost its {MANIFEST_FILE}{REPLACE_HINT}"
-            )));
+            let cause = format!("the backup in {path} has lost its {MANIFEST_FILE}");
+            return Err(Failure::failed(cause).with_hint(REPLACE_HINT));
         }
         Ok((disk, manifest))
     }
@@ -229,7 +228,7 @@ fn is_journal(name: &str) -> bool {
 fn read_manifest(folder: &Path) -> Result<Option<Manifest>, Failure> {
     let path = folder.join(MANIFEST_FILE);
     let decoded = StoredManifest::decode(&text::read_file(&path)?).map(|it| it.manifest);
-    decoded.map_err(|problem| Failure::failed(format!("{} {problem}", path.display())))
+    decoded.map_err(|failure| failure.map_text(|cause| format!("{} {cause}", path.display())))
 }
 
 fn check_lock(folder: &Path, locked: Result<(), TryLockError>) -> Result<(), Failure> {

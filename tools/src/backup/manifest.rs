@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{ClusterId, PartitionIndex, TopicId, TopicName};
 use thalweg_config::{SCHEMA_REGISTRY, TopicConfig, TopicOverrides};
+use thalweg_operations::Failure;
 use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::batch::HEADER_BYTES;
@@ -26,9 +27,9 @@ const SECOND_FORMAT: u32 = 2;
 /// The format with the entries of queues. Earlier releases would find its checksum wrong.
 const THIRD_FORMAT: u32 = 3;
 
-/// Ends the message about a manifest that is damaged or lost.
+/// The remedy for a manifest that is damaged or lost.
 pub(super) const REPLACE_HINT: &str =
-    "\n  hint: take that file from a copy of the backup, or begin a new backup in an empty folder";
+    "take that file from a copy of the backup, or begin a new backup in an empty folder";
 
 /// The content of the manifest's file.
 #[derive(Serialize, Deserialize)]
@@ -213,17 +214,18 @@ impl RunMarker {
 }
 
 impl StoredManifest {
-    /// The error completes a sentence that begins with the file's name.
-    pub(super) fn decode(text: &str) -> Result<Self, String> {
+    /// The failure's cause completes a sentence that begins with the file's name.
+    pub(super) fn decode(text: &str) -> Result<Self, Failure> {
         let damaged = |error: serde_json::Error| {
             let error = printable(&error.to_string());
-            format!("is damaged, or no manifest of a backup: {error}{REPLACE_HINT}")
+            Failure::failed(format!("is damaged, or no manifest of a backup: {error}"))
+                .with_hint(REPLACE_HINT)
         };
         let Version { format } = serde_json::from_str(text).map_err(damaged)?;
         if !(FIRST_FORMAT..=THIRD_FORMAT).contains(&format) {
-            return Err(format!(
+            return Err(Failure::failed(format!(
                 "has format {format}, and this release reads the formats {FIRST_FORMAT} to {THIRD_FORMAT}: use the release that wrote the backup"
-            ));
+            )));
         }
         let envelope: Envelope<Manifest, Vec<EarlierState>, CopyTimes> =
             serde_json::from_str(text).map_err(damaged)?;
@@ -233,9 +235,8 @@ impl StoredManifest {
             None => claim.is_some() && crc32c == 0,
         };
         if !is_intact || earlier.as_ref().is_some_and(|it| checksum(&it.states) != it.crc32c) {
-            return Err(format!(
-                "is damaged, or was edited: its checksum does not match{REPLACE_HINT}"
-            ));
+            let cause = "is damaged, or was edited: its checksum does not match";
+            return Err(Failure::failed(cause).with_hint(REPLACE_HINT));
         }
         let earlier = earlier.map(|earlier| earlier.states).unwrap_or_default();
         // Without the times, updates only keep more earlier states. So damage stops no restore.
@@ -248,7 +249,8 @@ impl StoredManifest {
         {
             let name = &topic.name;
             let index = topic_partition.partition;
-            return Err(format!("is damaged: the files of {name}:{index} leave out offsets"));
+            let cause = format!("is damaged: the files of {name}:{index} leave out offsets");
+            return Err(Failure::failed(cause));
         }
         Ok(Self { manifest: backup, claim })
     }

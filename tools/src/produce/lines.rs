@@ -15,7 +15,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::publish::{
     Format, LineFormat, SAMPLE_LINES, TopicRules, warning_about_lines,
 };
-use thalweg_operations::text::{STANDARD_INPUT, decoded, name};
+use thalweg_operations::text::{STANDARD_INPUT, decoded, hint_of, name, with_hint};
 use tokio::sync::mpsc;
 
 use super::piece::{LineChunk, LinePosition, READ_BYTES};
@@ -33,7 +33,7 @@ const PIECES_MAX: usize = 8;
 
 /// The hint for files that are not text.
 pub(super) const EXACT_HINT: &str =
-    "\n  hint: `--format bytes` publishes the bytes between line ends as they are";
+    "`--format bytes` publishes the bytes between line ends as they are";
 
 /// State shared by the reading thread and its user.
 #[derive(Debug, Default)]
@@ -90,7 +90,8 @@ impl InputChunks {
             if let Err((name, error)) = reader.read_all(&sources, &named, rules)
                 && !Stopped::is_cause_of(&error)
             {
-                let failure = Failure::failed(format!("cannot read {name}: {error}"));
+                let failure = Failure::failed(format!("cannot read {name}: {error}"))
+                    .with_hints(hint_of(&error));
                 // Sending fails if the producer has given up already.
                 drop(reader.pieces.blocking_send(Err(failure)));
             }
@@ -203,7 +204,7 @@ impl Reader {
             return self.read(source, file, name);
         }
         let text = decoded(source).map_err(|error| match error.kind() {
-            io::ErrorKind::InvalidData => io::Error::other(format!("{error}{EXACT_HINT}")),
+            io::ErrorKind::InvalidData => with_hint(error, EXACT_HINT),
             _ => error,
         })?;
         self.read(text, file, name)

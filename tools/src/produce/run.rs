@@ -139,7 +139,8 @@ impl<'a, S: Sink> Run<'a, S> {
             if self.counts.odd == 0 {
                 let problem = text::problem(line);
                 if !text::is_binary(line) {
-                    let failure = Failure::failed(format!("the line is {problem}{EXACT_HINT}"));
+                    let failure =
+                        Failure::failed(format!("the line is {problem}")).with_hint(EXACT_HINT);
                     return Err(self.failed(position, failure));
                 }
                 let position = self.input.describe(position);

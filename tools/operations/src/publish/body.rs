@@ -164,4 +164,5 @@ impl<'a> BodyParts<'a> {
 
 fn malformed(error: &io::Error) -> Failure {
     Failure::new(FailureKind::Invalid, format!("nothing was stored; {error}"))
+        .with_hints(text::hint_of(error))
 }

@@ -57,7 +57,7 @@ impl FieldPath {
         match cells.get_key_value(&wanted).map(|(name, _)| name).or_else(similar) {
             Some(name) => Ok(Self { names: vec![name.clone()] }),
             None => Err(format!(
-                "there is no column {self}, only {}{LAYOUT_HINT}",
+                "there is no column {self}, only {}\n  hint: {LAYOUT_HINT}",
                 listed(cells.keys())
             )),
         }

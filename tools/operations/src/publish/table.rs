@@ -16,7 +16,7 @@ use serde::de::{Deserializer as _, MapAccess, Visitor};
 use thalweg_registry_client::{DecimalMark, ambiguity};
 use thalweg_units::timestamp;
 
-use crate::text::{CsvOptions, CsvRow, Rows, invalid};
+use crate::text::{CsvOptions, CsvRow, Rows, invalid, with_hint};
 use crate::values;
 
 /// The name of a first column without a name, in which pandas and R number the rows.
@@ -27,7 +27,7 @@ const NO_HEADING: &str = "if the table has no heading, name its columns with `--
 const UNITS_WARNING: &str = "has only words where the next row has numbers, and becomes a record, too; \
     if it holds units, remove it";
 
-pub(super) const LAYOUT_HINT: &str = "\n  hint: quote a cell that contains the separator; `--csv-separator` names another separator, \
+pub(super) const LAYOUT_HINT: &str = "quote a cell that contains the separator; `--csv-separator` names another separator, \
     and `--csv-skip-lines` skips lines above the table";
 
 /// A row as the value of a record.
@@ -76,7 +76,7 @@ impl<R: BufRead> CsvTable<R> {
         if let Some(line) = heading_line {
             if let Some(name) = repeated(&names) {
                 let problem = format!("the heading has two columns named {name:?}; {NO_HEADING}");
-                return Err(invalid(line, &format!("{problem}{LAYOUT_HINT}")));
+                return Err(with_hint(invalid(line, &problem), LAYOUT_HINT));
             }
             warnings.extend(names.iter().find(|name| is_data(name)).map(|name| {
                 format!("line {line} is taken for the heading, although it has the cell {name:?}; {NO_HEADING}")
@@ -159,8 +159,7 @@ impl<R: BufRead> CsvTable<R> {
                 self.warn_once(line, "repeats the heading; such lines are skipped");
                 continue;
             }
-            self.check(&row)
-                .map_err(|problem| invalid(line, &format!("{problem}{LAYOUT_HINT}")))?;
+            self.check(&row).map_err(|problem| with_hint(invalid(line, &problem), LAYOUT_HINT))?;
             self.check_decimal_marks(&row)?;
             if is_total(&row) {
                 self.warn_once(line, "seems to hold totals, and becomes a record, too");

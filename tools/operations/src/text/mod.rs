@@ -7,6 +7,7 @@
 mod decode;
 mod encoding;
 mod file;
+mod hinted_error;
 mod lines;
 mod rows;
 mod separator;
@@ -16,6 +17,7 @@ mod utf16;
 pub use decode::{decoded, decoded_bytes};
 pub use encoding::{is_binary, is_odd, problem};
 pub use file::{STANDARD_INPUT, name, read_file, read_properties};
+pub use hinted_error::{hint_of, with_hint};
 pub use lines::{cleaned, lines};
 pub use rows::{CsvOptions, cell_separator};
 pub(crate) use rows::{CsvRow, Rows, invalid};

@@ -166,7 +166,7 @@ impl MoveDiskArgs {
             list.disks.iter().partition(|disk| is_same_folder(&self.to, &disk.path));
         if target.iter().any(|disk| disk.state == "offline") {
             let hint = "`thalweg cluster check` names the cause";
-            return Err(Failure::failed(format!("{} has failed\n  hint: {hint}", self.to)));
+            return Err(Failure::failed(format!("{} has failed", self.to)).with_hint(hint));
         }
         for disk in others {
             let replicas = disk.replicas().into_iter().map(|(topic, size)| (topic, size.partition));
