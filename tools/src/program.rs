@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use thalweg_command::console::Console;
+use thalweg_command::console::{Console, OutputFormat};
 use thalweg_command::signals;
 
 use crate::cli::{self, Cli};
@@ -14,13 +14,14 @@ pub fn run() -> ExitCode {
     cli::answer_shell();
     let cli = match Cli::from_arguments() {
         Ok(cli) => cli,
-        Err(failure) => return exit::report(failure),
+        Err(failure) => return exit::report(failure, OutputFormat::Table),
     };
-    let mut console = Console::new(cli.output);
+    let format = cli.output;
+    let mut console = Console::new(format);
     let result = signals::obey_as_first_process().and_then(|()| cli.run(&mut console));
     let flushed = console.flush().map_err(Into::into);
     match result.and(flushed) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => exit::report(similar_topic::suggest(failure)),
+        Err(failure) => exit::report(similar_topic::suggest(failure), format),
     }
 }

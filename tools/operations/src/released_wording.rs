@@ -5,6 +5,8 @@
 //! cannot get a field either. So the wording is a part of the protocol, and must not change.
 //! `tools/tests/cli/command_line/released_wording.rs` ties each function to its source.
 
+use std::collections::BTreeSet;
+
 use thalweg_client::access::ANONYMOUS;
 use thalweg_client::{BrokerId, ErrorCode, SecurityProblem};
 use thalweg_problems::CONSUMERS_GO_ON;
@@ -94,9 +96,11 @@ pub fn without_partition<'a>(message: &'a str, topic: &str, partition: i32) -> &
     message.strip_prefix(&format!("topic {topic}, partition {partition}: ")).unwrap_or(message)
 }
 
-/// The code of a broker's warning about an attach. Brokers up to release 0.5.0 show no code.
-pub fn code_of_attach_warning(warning: &str) -> Option<&'static str> {
-    attach::ALL.iter().find(|code| warning.contains(&code.label())).map(|code| code.name)
+/// The codes in a broker's warning about an attach, or in its refusal. Brokers up to release 0.5.0
+/// show no code.
+pub fn codes_of_attach(message: &str) -> BTreeSet<&'static str> {
+    let shown = attach::ALL.iter().filter(|code| message.contains(&code.label()));
+    shown.map(|code| code.name).collect()
 }
 
 /// The problem in an error of the client library about TLS or the login, and the message without

@@ -77,9 +77,9 @@ impl MergedPair<'_> {
 
     /// The failure for findings that refuse the merge.
     pub(super) fn refusal(&self, findings: impl IntoIterator<Item = Finding>) -> Failure {
-        let refusals = findings.into_iter().collect::<Verdict>().rule(&[]).refusals;
-        let text = format!("topic {} is not merged: {}", self.name, refusals.join("\n"));
-        Failure::new(FailureKind::Conflict, text)
+        let ruling = findings.into_iter().collect::<Verdict>().rule(&[]);
+        let text = format!("topic {} is not merged: {}", self.name, ruling.refusals.join("\n"));
+        Failure::new(FailureKind::Conflict, text).with_codes(ruling.codes)
     }
 }
 

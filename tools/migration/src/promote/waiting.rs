@@ -86,10 +86,10 @@ impl WaitOutcome {
     /// Fails if the promotion would leave a wanted topic or a group behind.
     fn account(&mut self, audited: &Audited<'_>) -> Result<(), Failure> {
         let verdict = audited.before_promotion();
-        let refusals = verdict.rule(&[]).refusals;
-        if !refusals.is_empty() {
-            let text = format!("nothing was promoted:\n  {}", refusals.join("\n  "));
-            return Err(Failure::new(FailureKind::Conflict, text));
+        let ruling = verdict.rule(&[]);
+        if !ruling.refusals.is_empty() {
+            let text = format!("nothing was promoted:\n  {}", ruling.refusals.join("\n  "));
+            return Err(Failure::new(FailureKind::Conflict, text).with_codes(ruling.codes));
         }
         for finding in verdict.findings() {
             if let Subject::Group(named) = &finding.subject {
@@ -145,12 +145,15 @@ pub(super) async fn await_readiness(
         noted: WaitNotes::new(Instant::now()),
     };
     let Ok(result) = timeout(options.wait, copier.guard(waiting.until_ready())).await else {
+        let unproven = waiting.ready.unproven.rule(options.given());
+        let codes = if unproven.refusals.is_empty() { BTreeSet::new() } else { unproven.codes };
         return Err(Failure::failed(format!(
             "nothing was promoted within {}: {}",
             values::span(options.wait),
             waiting.reason
         ))
-        .with_hint("--wait waits longer"));
+        .with_hint("--wait waits longer")
+        .with_codes(codes));
     };
     result?;
     copier.stop().await?;

@@ -162,7 +162,7 @@ fn unless_refused(topic: &str, ruling: Ruling) -> Result<Ruling, Failure> {
     let hint = "--force accepts this; --skip-to PARTITION/OFFSET leaves out the records \
         that are processed, or that you have copied with `thalweg consume` and \
         `produce`";
-    Err(Failure::new(FailureKind::Conflict, text).with_hint(hint))
+    Err(Failure::new(FailureKind::Conflict, text).with_hint(hint).with_codes(ruling.codes))
 }
 
 fn range_of(partition: PartitionIndex, coverage: &RescueCoverage) -> Option<RescuedRange> {

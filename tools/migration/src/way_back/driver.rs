@@ -274,7 +274,8 @@ impl<'a> WayBack<'a> {
                 "group {group} gets no positions:\n  {}",
                 [ruling.refusals, ruling.warnings].concat().join("\n  ")
             ))
-            .with_hint("--force prints them anyway"))
+            .with_hint("--force prints them anyway")
+            .with_codes(ruling.codes))
         })
     }
 
@@ -360,7 +361,7 @@ fn accept(verdict: &Verdict, is_forced: bool) -> Result<Ruling, Failure> {
     if ruling.refusals.is_empty() {
         Ok(ruling)
     } else {
-        Err(conflict(ruling.refusals.join("\n  ")))
+        Err(conflict(ruling.refusals.join("\n  ")).with_codes(ruling.codes))
     }
 }
 

@@ -17,7 +17,7 @@ use super::rewind::{MovedOffset, Rewind, interrupted, moves_in_words, replaced_s
 use super::status::StoreCatalog;
 use super::tiers::offsets_of;
 use crate::clock::wall_clock;
-use crate::released_wording::code_of_attach_warning;
+use crate::released_wording::codes_of_attach;
 use crate::{Failure, trash, values};
 
 #[derive(Clone, Copy, Debug)]
@@ -144,7 +144,7 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
     verdict.extend(judge_topics(lacks_schemas, trashed));
     // The broker has ruled on all findings that can refuse the attach.
     let mut ruling = verdict.rule(&[]);
-    ruling.codes.extend(effect.warnings.iter().filter_map(|it| code_of_attach_warning(it)));
+    ruling.codes.extend(effect.warnings.iter().flat_map(|it| codes_of_attach(it)));
     Ok(Attachment {
         dry_run,
         changed: effect.is_changed,
@@ -180,12 +180,15 @@ async fn request(admin: &Admin, options: AttachOptions<'_>) -> Result<RemoteAtta
         .discard_local(options.discard_local)
         .accept_unread(options.accept_unread);
     let effect = match (options.catalog, options.dry_run) {
-        (None, true) => admin.validate_attach(how).await?,
-        (None, false) => admin.attach_remote(how).await?,
-        (Some(name), true) => admin.validate_attach_at(how, name).await?,
-        (Some(name), false) => admin.attach_remote_at(how, name).await?,
+        (None, true) => admin.validate_attach(how).await,
+        (None, false) => admin.attach_remote(how).await,
+        (Some(name), true) => admin.validate_attach_at(how, name).await,
+        (Some(name), false) => admin.attach_remote_at(how, name).await,
     };
-    Ok(effect)
+    effect.map_err(|error| {
+        let codes = codes_of_attach(&error.to_string());
+        Failure::from(error).with_codes(codes)
+    })
 }
 
 /// Moves the groups back first, so that an interruption can repeat records, but never skips any.

@@ -134,6 +134,18 @@ fn wrong_folders_and_topics_change_nothing() {
 }
 
 #[test]
+fn json_adds_only_the_codes_to_a_refusal() {
+    let site = Site::backed_up();
+    site.run("topic create other").good();
+    let for_people = site.run("backup create backup --topic other").failed(1, &["[missing-topic]"]);
+    let for_programs = site.run("backup create backup --topic other --output json").failed(1, &[]);
+    assert_eq!(for_programs.stdout, "");
+    assert_eq!(for_programs.stderr, for_people.stderr + "{\"codes\":[\"missing-topic\"]}\n");
+    let without_verdict = site.run("backup verify missing --output json").failed(1, &[]);
+    assert_eq!(without_verdict.stderr, site.run("backup verify missing").stderr);
+}
+
+#[test]
 fn deleted_topic_leaves_the_backup_only_with_prune() {
     let site = Site::backed_up();
     site.run("topic create other").good();

@@ -307,6 +307,8 @@ fn attach_loses_no_acknowledged_record_unasked() {
     copy.run_with(&["produce", "events"], b"drill\n").good();
     append("five\n", 5);
     line(&copy, "remote attach --yes").failed(1, &["events:0 from offset 4", "--discard-local"]);
+    let refused = line(&copy, "remote attach --yes --output json").failed(1, &[]);
+    assert!(refused.refusal_codes().contains(&"replaced".to_owned()), "{refused:?}");
     assert_eq!(consume(), "one\ntwo\nthree\nfour\ndrill\n");
     line(&copy, "remote attach --yes --discard-local").good();
     assert_eq!(consume(), "one\ntwo\nthree\nfour\nfive\n");

@@ -117,6 +117,6 @@ fn problem_of_an_older_broker_begins_with_its_number() {
 #[test]
 fn warning_of_an_attach_shows_its_code() {
     let warning = Finding::new(attach::KEPT_ELSEWHERE, Subject::Everything).message();
-    assert_eq!(wording::code_of_attach_warning(&warning), Some("kept-elsewhere"));
-    assert_eq!(wording::code_of_attach_warning("the store lacks the objects of orders:0"), None);
+    assert_eq!(wording::codes_of_attach(&warning), ["kept-elsewhere"].into());
+    assert!(wording::codes_of_attach("the store lacks the objects of orders:0").is_empty());
 }

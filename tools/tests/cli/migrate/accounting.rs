@@ -28,7 +28,9 @@ fn topic_without_a_mirror_is_named_by_every_command() {
     let marked: Vec<_> = list.lines().filter(|line| line.ends_with("mirror")).collect();
     assert!(marked.len() == 1 && marked[0].starts_with("orders"), "{list}");
     pair.migrate("verify").failed(1, &["topic invoices is not copied"]);
-    pair.migrate("promote --all --yes").failed(1, &["nothing was promoted", "invoices"]);
+    let refused = pair.migrate("promote --all --yes --output json");
+    let refused = refused.failed(1, &["nothing was promoted", "invoices"]);
+    assert!(!refused.refusal_codes().is_empty(), "{refused:?}");
     pair.migrate("promote --all --yes --exclude invoices").good();
     pair.migrate("promote --all --yes").failed(1, &["invoices"]);
 }

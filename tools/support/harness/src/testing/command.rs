@@ -67,6 +67,14 @@ impl Ran {
         serde_json::from_str(&self.stdout).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
+    /// The codes of a refusal, which `--output json` adds as the last line of standard error.
+    pub fn refusal_codes(&self) -> Vec<String> {
+        let line = self.stderr.lines().last().unwrap_or_default();
+        let document: Value = serde_json::from_str(line).unwrap_or_default();
+        serde_json::from_value(document["codes"].clone())
+            .unwrap_or_else(|error| panic!("{error}: {self:?}"))
+    }
+
     /// Parses each line of standard output as a JSON document.
     pub fn json_lines(&self) -> Vec<Value> {
         self.stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
