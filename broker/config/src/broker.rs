@@ -276,8 +276,8 @@ settings! {
     pub struct StorageConfig in "storage" {
         /// The minimum free space on a disk. With less, its partitions are read-only until there is
         /// enough again. Groups, queues and open transactions go on, and may use up to seven
-        /// eighths of this space.
-        free_bytes_min: ByteSize = ByteSize::gib(1),
+        /// eighths of this space. Not set: 1 GiB, or a tenth of the disk if that is less.
+        free_bytes_min: Option<ByteSize> = None,
             Allowed::Size(ByteSize::mib(1), ByteSize::gib(1024 * 1024));
         /// Log files held open at a time; 0 means half of what the system allows this process.
         open_files_max: u32 = 0, Allowed::Count(0, 10_000_000);
@@ -554,6 +554,11 @@ impl Value for String {
     fn format_value(&self) -> String {
         format!("{self:?}")
     }
+}
+
+/// The value of `storage.free_bytes_min` on a disk of this size, if the setting is not set.
+pub fn default_free_bytes_min(disk_bytes: u64) -> ByteSize {
+    ByteSize::mib(((disk_bytes / 10) >> 20).clamp(1, 1024))
 }
 
 /// The share of a disk's capacity for logs above which the balancer puts no replica there.

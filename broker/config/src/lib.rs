@@ -45,7 +45,7 @@ mod wanted_topic;
 pub use applied_defaults::{AppliedDefaults, Disagreement};
 pub use broker::{
     Balance, BrokerConfig, DISK_FULL_PERCENT, Limits, LogConfig, LogFormat, MetricsConfig,
-    StorageConfig, TEST_DEFAULTS,
+    StorageConfig, TEST_DEFAULTS, default_free_bytes_min,
 };
 pub use defaults::{AUTO_CREATE_TOPICS, Defaults};
 pub use description::{ConfiguredSetting, DeclaredSetting, SECTIONS};

@@ -168,7 +168,7 @@ impl Broker {
         let cache = tiering::open_store(&listening)?;
         let (fs, open_files) = listening.retrying_file_system(&fs);
         let fs = &fs;
-        let dirs = open_directories(fs, &listening.config, open_files)?;
+        let dirs = open_directories(fs, &listening.config, &open_files)?;
         security::restrict_folders(&listening.config);
         let joining = Joining { fs, listening: &listening, directories: &dirs, links: &links };
         let (membership, stored) = joining.join()?;

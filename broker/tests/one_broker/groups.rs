@@ -196,7 +196,9 @@ async fn group_that_cannot_be_written_names_full_disk() {
     let commit = || CommitOffset::new("events", 0, Offset::new(0));
     for has_groups in [false, true] {
         assert!(fixture.stop());
-        fixture.restart_with(|config| config.storage.free_bytes_min = ByteSize::gib(1024 * 1024));
+        fixture.restart_with(|config| {
+            config.storage.free_bytes_min = Some(ByteSize::gib(1024 * 1024))
+        });
         let address = fixture.broker().addresses()[0].to_string();
         let timeout = Duration::from_secs(1);
         let client = Client::builder().bootstrap(address).api_timeout(timeout).build().unwrap();

@@ -59,7 +59,7 @@ async fn idle_connection_is_closed() {
 #[tokio::test]
 async fn full_directory_makes_the_broker_not_ready() {
     let fixture = Fixture::start_with(|config| {
-        config.storage.free_bytes_min = thalweg_units::ByteSize::gib(1024 * 1024);
+        config.storage.free_bytes_min = Some(thalweg_units::ByteSize::gib(1024 * 1024));
     });
     let (status, answer) = fixture.get("/readyz").await;
     assert_eq!(status, 503, "{answer}");

@@ -102,7 +102,7 @@ async fn full_disk_refuses_writes_but_not_reads() {
     drop((producer, client));
     assert!(fixture.stop());
     // Require more free space than any disk has, so that the directory is read-only from the start.
-    fixture.restart_with(|config| config.storage.free_bytes_min = ByteSize::gib(1024 * 1024));
+    fixture.restart_with(|config| config.storage.free_bytes_min = Some(ByteSize::gib(1024 * 1024)));
     let client = fixture.client();
     assert_eq!(read(&client, "kept", 10).await.len(), 10);
     // The producer retries until its timeout. On a stalled machine this may pass without a
@@ -126,7 +126,7 @@ async fn no_topic_without_space() {
     let mut fixture = Fixture::start();
     create(&fixture.client(), "kept", 1, &[]).await;
     assert!(fixture.stop());
-    fixture.restart_with(|config| config.storage.free_bytes_min = ByteSize::gib(1024 * 1024));
+    fixture.restart_with(|config| config.storage.free_bytes_min = Some(ByteSize::gib(1024 * 1024)));
     let admin = fixture.client().admin();
     let created = within(admin.create_topic(NewTopic::new("new"))).await.map(drop);
     let grown = within(admin.alter_topic(AlterTopic::new("kept").partitions(2))).await;
@@ -148,7 +148,7 @@ async fn full_disk_refuses_only_the_topic_that_grows() {
         create(&fixture.client(), name, 1, &[]).await;
     }
     assert!(fixture.stop());
-    fixture.restart_with(|config| config.storage.free_bytes_min = ByteSize::gib(1024 * 1024));
+    fixture.restart_with(|config| config.storage.free_bytes_min = Some(ByteSize::gib(1024 * 1024)));
     let admin = fixture.client().admin();
     within(admin.validate_alter(AlterTopic::new("grown").partitions(2))).await.unwrap_err();
     let retention = "987654321";

@@ -333,7 +333,7 @@ async fn metrics_after_a_crash_and_on_a_full_disk() {
 
     assert!(fixture.stop());
     fixture.restart_with(|config| {
-        config.storage.free_bytes_min = ByteSize::gib(1024 * 1024);
+        config.storage.free_bytes_min = Some(ByteSize::gib(1024 * 1024));
     });
     let shown = ScrapedMetrics::now(&fixture).await;
     shown.all(&[

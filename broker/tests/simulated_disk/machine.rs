@@ -68,7 +68,7 @@ impl BrokerOnDisk {
             http_address: Some(Address::new("127.0.0.1", 0)),
             ..BrokerConfig::default()
         };
-        config.storage.free_bytes_min = ByteSize::mib(1);
+        config.storage.free_bytes_min = Some(ByteSize::mib(1));
         // The sync of a checkpoint must not trigger a fault that is planned for a log.
         config.storage.checkpoint_interval_ms = Millis::new(3_600_000);
         // Nor must the background syncs of the journal. `journal.rs` switches it on.

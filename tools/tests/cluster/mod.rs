@@ -91,6 +91,7 @@ mod registry;
 mod removal;
 mod restored;
 mod sick;
+mod small_installation;
 mod source;
 mod standby;
 mod stored;

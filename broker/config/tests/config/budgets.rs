@@ -1,6 +1,6 @@
 //! A memory limit lowers the defaults of the budgets, and never a value that was set.
 
-use thalweg_config::{BrokerConfig, ConfigSources};
+use thalweg_config::{BrokerConfig, ConfigSources, default_free_bytes_min};
 use thalweg_units::ByteSize;
 
 fn load(limit_mib: u64, settings: &[&str]) -> BrokerConfig {
@@ -73,4 +73,11 @@ fn background_budgets_grow_with_the_cores_within_the_limit() {
     assert_eq!(budgets_mib(64, Some(2048), &[]), [128, 256]);
     assert_eq!(budgets_mib(64, Some(1024), &[]), [64, 64]);
     assert_eq!(budgets_mib(64, None, &["storage.compaction_memory_max=128MiB"]), [128, 2048]);
+}
+
+#[test]
+fn only_small_disks_lower_the_minimum_of_free_space() {
+    for (disk_mib, minimum_mib) in [(0, 1), (2000, 200), (10_240, 1024), (1 << 20, 1024)] {
+        assert_eq!(default_free_bytes_min(disk_mib << 20), ByteSize::mib(minimum_mib));
+    }
 }

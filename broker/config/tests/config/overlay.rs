@@ -126,7 +126,7 @@ fn all_value_types_in_a_file() {
     assert_eq!(config.limits.frame_bytes_max, ByteSize::mib(8));
     assert_eq!(config.listeners[0].protocol, Protocol::Native);
     assert_eq!(config.listeners[0].advertised, Some(Address::new("broker.example", 9092)));
-    assert_eq!(config.storage.free_bytes_min, ByteSize::mib(2));
+    assert_eq!(config.storage.free_bytes_min, Some(ByteSize::mib(2)));
     assert_eq!(config.log.format, LogFormat::Json);
     let topics: Vec<(&str, &str)> =
         config.topic_defaults.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();

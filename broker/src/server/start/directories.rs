@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use thalweg_config::BrokerConfig;
+use thalweg_config::{BrokerConfig, default_free_bytes_min};
 use thalweg_metrics::{Metrics, amount};
 use thalweg_partition::{
     Directory, Flusher, FlusherThreads, Preparer, PreparerWorker, on_threads, state_in_words,
@@ -48,25 +48,26 @@ impl DirectoryWorkers {
 pub(super) fn open_directories(
     fs: &Arc<dyn FileSystem>,
     config: &BrokerConfig,
-    open_files: Arc<OpenFiles>,
+    open_files: &Arc<OpenFiles>,
 ) -> Result<Vec<Arc<LogDir>>, StartError> {
     // Check all directories first, so that a start with Kafka's settings leaves no trace in any of
     // them.
     if let Some(dir) = config.data_dirs.iter().find(|dir| is_kafkas(&**fs, dir)) {
         return Err(StartError::KafkasDirectory(dir.clone()));
     }
-    let free_bytes_min = config.storage.free_bytes_min.bytes();
-    let options = LogDirOptions {
-        free_bytes_min,
-        reserve_bytes: RESERVE_BYTES_MAX.min(free_bytes_min / 4),
-        open_files,
-    };
     // The cluster id is checked and written once the metadata contains it; see `join`.
     let owner = DirectoryOwner { node: config.node_id.unwrap_or(BrokerId::NONE), cluster: None };
     let run_jobs = &on_threads(count(config.storage.flush_threads));
     let recent_bytes_max = config.storage.recent_batches_memory_max.bytes();
     let recent = RecentBudget::new(usize::try_from(recent_bytes_max).unwrap_or(usize::MAX));
     let open = |path: &PathBuf| {
+        let by_default = || default_free_bytes_min(disk_bytes(&**fs, path));
+        let free_bytes_min = config.storage.free_bytes_min.unwrap_or_else(by_default).bytes();
+        let options = LogDirOptions {
+            free_bytes_min,
+            reserve_bytes: RESERVE_BYTES_MAX.min(free_bytes_min / 4),
+            open_files: Arc::clone(open_files),
+        };
         let open = || LogDir::open_with(Arc::clone(fs), path, &owner, options.clone(), run_jobs);
         let dir = open_mended(&**fs, path, &owner, open)?;
         if recent_bytes_max > 0 {
@@ -76,6 +77,14 @@ pub(super) fn open_directories(
         Ok(dir)
     };
     config.data_dirs.iter().map(open).collect()
+}
+
+/// The size of the disk on which a directory is, or will be created. A disk of unknown size counts
+/// as large.
+fn disk_bytes(fs: &dyn FileSystem, path: &Path) -> u64 {
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let existing = path.ancestors().find(|folder| fs.exists(folder));
+    existing.and_then(|folder| fs.space(folder).ok()).map_or(u64::MAX, |space| space.total)
 }
 
 /// Opens a directory. In a cluster, damaged files are set aside first.
@@ -163,7 +172,7 @@ pub(super) fn run_directories(
             tracing::warn!(dir = %dir.path().display(), error = %ignored, "checkpoint ignored");
         }
         let figures = metrics.directory(dir.path());
-        figures.free_bytes_min.set(amount(config.storage.free_bytes_min.bytes()));
+        figures.free_bytes_min.set(amount(dir.free_bytes_min()));
         if let Some(report) = dir.journal_report() {
             figures.journal.replayed_bytes.set(amount(report.bytes));
             figures.recovery.corrupt_ranges.increment(report.damage.is_some().into());

@@ -83,7 +83,7 @@ fn health_check_is_no_way_around_mutual_tls() {
 fn with_full_disk(tls: TlsMode) -> Secured {
     let mut broker = Secured::started(tls, AccessMode::Enforce);
     broker.stop();
-    broker.config.storage.free_bytes_min = ByteSize::gib(1 << 20);
+    broker.config.storage.free_bytes_min = Some(ByteSize::gib(1 << 20));
     broker.start().unwrap();
     broker
 }

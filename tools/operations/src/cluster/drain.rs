@@ -7,8 +7,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use thalweg_client::{Admin, BrokerId, ClusterSurvey, DescribedBroker, DescribedTopic};
-use thalweg_config::DISK_FULL_PERCENT;
+use thalweg_client::{
+    Admin, BrokerId, ClusterSurvey, DescribedBroker, DescribedDirectory, DescribedTopic,
+};
+use thalweg_config::{DISK_FULL_PERCENT, default_free_bytes_min};
 use thalweg_problems::Racks;
 use thalweg_units::ByteSize;
 
@@ -114,13 +116,18 @@ fn placements(topics: &[DescribedTopic]) -> Vec<Placement<'_>> {
     placements
 }
 
-/// The bytes until all log directories are read-only. A reserve that cannot be read counts as 0.
+/// The bytes until all log directories are read-only. A reserve that cannot be read counts as the
+/// default.
 async fn writable(admin: &Admin, broker: &DescribedBroker) -> u64 {
     let settings = admin.broker_settings(broker).await.unwrap_or_default();
     let reserve = settings.iter().find(|setting| setting.key == "storage.free_bytes_min");
-    let reserve = reserve.and_then(|it| it.value.parse().ok()).map_or(0, ByteSize::bytes);
+    let reserve: Option<ByteSize> = reserve.and_then(|it| it.value.parse().ok());
+    let writable_in = |directory: &DescribedDirectory| {
+        let reserve = reserve.unwrap_or_else(|| default_free_bytes_min(directory.total_bytes));
+        directory.free_bytes.saturating_sub(reserve.bytes())
+    };
     let online = broker.directories.iter().filter(|it| it.state == "online");
-    online.map(|directory| directory.free_bytes.saturating_sub(reserve)).sum()
+    online.map(writable_in).sum()
 }
 
 /// The bytes that the balancer may still add to a broker whose replicas have `log_bytes`.

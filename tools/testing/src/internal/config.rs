@@ -17,6 +17,6 @@ pub fn config(data_dir: PathBuf) -> BrokerConfig {
         initial_balance: Balance::Off,
         ..BrokerConfig::default()
     };
-    config.storage.free_bytes_min = ByteSize::mib(1);
+    config.storage.free_bytes_min = Some(ByteSize::mib(1));
     config
 }

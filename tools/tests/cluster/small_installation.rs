@@ -1,0 +1,39 @@
+//! A single broker with a small disk, whose owner has no Prometheus.
+
+use thalweg_client::Client;
+use thalweg_harness::{Broker, thalweg};
+use thalweg_launcher::process::{self, ANY_PORT};
+use thalweg_shutdown::MountedImage;
+
+use super::floods::{intolerant, publish};
+
+const DISK_BYTES: u64 = 192 << 20;
+const RECORD_BYTES: usize = 512 << 10;
+
+fn start_on(image: &MountedImage) -> Broker {
+    let mut command = thalweg();
+    let data = image.mount_point().join("new/data");
+    let settings = ["storage.retention_check_interval_ms=100ms"];
+    process::serve(&mut command, &data, ANY_PORT, ANY_PORT, &settings);
+    Broker::spawn(&mut command, &image.beside("broker"))
+}
+
+fn client_of(broker: &Broker) -> Client {
+    Client::builder().bootstrap(&broker.address).build().unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
+async fn records_can_take_most_of_a_small_disk() {
+    let image = MountedImage::with_bytes(DISK_BYTES).unwrap();
+    let broker = start_on(&image);
+    broker.run(&["topic", "create", "logs"]).good();
+    let producer = intolerant(&client_of(&broker)).await;
+    for _ in 0..DISK_BYTES / 2 / RECORD_BYTES as u64 {
+        publish(&producer, "logs", RECORD_BYTES).await.unwrap();
+    }
+    let has_minimum = |bytes: f64| (10e6..20e6).contains(&bytes);
+    broker.metrics_until("a tenth stays free", |now| {
+        has_minimum(now.sum("thalweg_log_directory_free_min_bytes", ""))
+    });
+}
