@@ -102,7 +102,11 @@ kinds! {
     /// Topics grow so fast that a disk will be full within four hours.
     DiskFillsSoon = "disk-fills-soon", Warning, ["ThalwegDiskFillsSoon"],
         "`thalweg cluster disks` shows the topics by size and growth; limit them with \
-         `thalweg topic alter TOPIC --config retention.bytes=SIZE`, or add space";
+         `thalweg topic alter TOPIC --config retention.bytes=SIZE_OF_EACH_PARTITION`, or add space";
+    /// The records of a single broker take more than 85 % of the space that they can use on a disk.
+    DiskLow = "disk-low", Warning, ["ThalwegDiskLow"],
+        "`thalweg cluster disks` shows the topics by size and growth; limit them with \
+         `thalweg topic alter TOPIC --config retention.bytes=SIZE_OF_EACH_PARTITION`, or add space";
     /// Compaction, the key index, the scrub or uploads have had no rest, and their backlog has
     /// grown for half an hour.
     BackgroundBehind = "background-behind", Warning, ["ThalwegBackgroundBehind"],

@@ -1,7 +1,7 @@
 //! A single broker with a small disk, whose owner has no Prometheus.
 
 use thalweg_client::Client;
-use thalweg_harness::{Broker, thalweg};
+use thalweg_harness::{Broker, thalweg, until};
 use thalweg_launcher::process::{self, ANY_PORT};
 use thalweg_shutdown::MountedImage;
 
@@ -36,4 +36,34 @@ async fn records_can_take_most_of_a_small_disk() {
     broker.metrics_until("a tenth stays free", |now| {
         has_minimum(now.sum("thalweg_log_directory_free_min_bytes", ""))
     });
+}
+
+/// Each start begins the forecast again, so only the fullness can warn in the morning.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
+async fn check_warns_before_a_disk_refuses_records() {
+    let image = MountedImage::with_bytes(DISK_BYTES).unwrap();
+    let check = |broker: &Broker| broker.run(&["cluster", "check", "--output=json"]).stdout;
+    let mut broker = start_on(&image);
+    broker.run(&["topic", "create", "logs"]).good();
+    let producer = intolerant(&client_of(&broker)).await;
+    let mut published = 0;
+    while !check(&broker).contains("\"disk-") {
+        for _ in 0..8 {
+            publish(&producer, "logs", RECORD_BYTES).await.unwrap();
+            published += RECORD_BYTES as u64;
+        }
+    }
+    assert!(published > DISK_BYTES / 2, "a needless warning after {published} bytes");
+    publish(&producer, "logs", RECORD_BYTES).await.unwrap();
+
+    broker.kill();
+    let broker = start_on(&image);
+    let producer = intolerant(&client_of(&broker)).await;
+    // The start may have released preallocated blocks.
+    while !check(&broker).contains("\"disk-low\"") {
+        publish(&producer, "logs", RECORD_BYTES).await.unwrap();
+    }
+    broker.run(&["topic", "alter", "logs", "--config", "retention.bytes=2MiB", "--yes"]).good();
+    until("the warning ends", || !check(&broker).contains("\"disk-")).await;
 }

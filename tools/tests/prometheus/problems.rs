@@ -39,7 +39,7 @@ const WITHOUT_ENTRY: &[(&str, &str)] = &[
     ),
     (
         "a limit that is near, while everything still works",
-        "DiskLow ConnectionsNearLimit CertificateExpires GroupSeriesLeftOut",
+        "ConnectionsNearLimit CertificateExpires GroupSeriesLeftOut",
     ),
     (
         "the problem of an application, which the diagnosis of its group shows",

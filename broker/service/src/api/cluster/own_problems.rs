@@ -6,7 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_cluster::{Image, OwnProblem};
+use thalweg_cluster::{DiskUsage, Image, OwnProblem};
+use thalweg_config::DISK_FULL_PERCENT;
 use thalweg_partition::{Directory, Partition, PartitionTable};
 use thalweg_problems::{ProblemKind, Readiness};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
@@ -30,6 +31,7 @@ pub fn own_problems(services: &Services) -> Vec<OwnProblem> {
     // A single broker sends no heartbeats, so the metadata knows nothing of its disks.
     if image.brokers().len() == 1 {
         problems.extend(table.directories().iter().filter_map(|it| disk(me, it)));
+        problems.extend(table.directories().iter().filter_map(|it| low_disk(table, it)));
     }
     problems.extend(table.directories().iter().filter_map(|it| filling_disk(table, it, &image)));
     problems.extend(table.directories().iter().filter_map(|it| near_limits(me, it)));
@@ -65,6 +67,31 @@ fn disk(me: BrokerId, directory: &Directory) -> Option<OwnProblem> {
         return None;
     };
     Some(OwnProblem::new(kind, format!("broker {me} {problem}"), detail))
+}
+
+/// A disk that has filled too slowly for a forecast, or before this start. Among several brokers,
+/// the balancer relieves such a disk, or reports why it cannot.
+fn low_disk(table: &PartitionTable, directory: &Directory) -> Option<OwnProblem> {
+    let dir = directory.dir();
+    if dir.is_offline() || dir.is_full() || directory.forecast().is_some() {
+        return None;
+    }
+    let replicas = table.held_by(dir.directory_id());
+    let usage = DiskUsage {
+        directory: dir.directory_id(),
+        log_bytes: replicas.iter().map(|replica| replica.reader().bytes_on_disk()).sum(),
+        free_bytes: dir.bytes_left(),
+    };
+    usage.is_exceeded_by(usage.log_bytes, DISK_FULL_PERCENT).then(|| {
+        let path = dir.path().display();
+        let summary = format!("the disk of {path} on broker {} is nearly full", table.me());
+        let left = thalweg_units::readable_size(usage.free_bytes);
+        let minimum = thalweg_units::readable_size(dir.free_bytes_min());
+        let detail = format!(
+            "{left} are left for records, and {minimum} must stay free (storage.free_bytes_min)"
+        );
+        OwnProblem::new(ProblemKind::DiskLow, summary, &detail)
+    })
 }
 
 fn filling_disk(
