@@ -3,6 +3,7 @@
 //! Commits in Thalweg's own protocol are [strict](Commit::is_strict). An *empty entry* only notes
 //! that the group reads a partition, in which it has committed nothing.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TimestampMs, TopicId, TopicPartition};
@@ -300,12 +301,12 @@ pub(crate) fn delete_offsets(
 
 /// Deletes the offsets that nobody has used for longer than the retention time: those of groups
 /// without members, and those of former topics. Nobody can use the offsets of a topic in the
-/// trash, so they stay.
+/// trash, so they stay. Returns the groups that have lost offsets.
 pub(crate) fn expire_offsets(
     groups: &mut Groups,
     context: &GroupContext<'_>,
     expiry_time: TimestampMs,
-) {
+) -> BTreeSet<Name> {
     let mut expired = Vec::new();
     for (name, group) in groups.table.iter().filter(|(_, group)| !group.is_queue()) {
         let kept = groups.options.retention_of(name);
@@ -329,7 +330,9 @@ pub(crate) fn expire_offsets(
             }
         }
     }
+    let names = expired.iter().map(|(name, _)| Arc::clone(name)).collect();
     forget_all(groups, expired);
+    names
 }
 
 /// Deletes the offsets of deleted topics that cannot be restored. A group keeps them while a

@@ -2,6 +2,7 @@
 //! records to write before the responses may be sent. A load, a tick, a change of topics and a
 //! cleaning are rounds without requests.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_protocol::{GroupEpoch, MemberEpoch, TimestampMs};
@@ -34,6 +35,8 @@ pub struct Round {
     pub completed: Vec<(PendingId, Result<ShardResponse, GroupError>)>,
     /// The fenced members.
     pub fenced: Vec<Fenced>,
+    /// The groups in which offsets have expired by age.
+    pub expired: BTreeSet<Name>,
     /// The markers to send, under the same condition as the responses: then even a deposed
     /// coordinator sends true markers.
     pub markers: Vec<Markers>,
@@ -112,16 +115,17 @@ impl Groups {
     /// Deletes expired offsets. Checks all groups, so call it rarely.
     pub(crate) fn clean(&mut self, context: &GroupContext<'_>) -> Round {
         former_topics::note_all_departures(self, context);
+        let mut expired = BTreeSet::new();
         // Outdated metadata may lack a topic, or not show that a topic is in the trash.
         if context.has_current_lease {
             if let Some(time) = context.expiry_time() {
-                offsets::expire_offsets(self, context, time);
+                expired = offsets::expire_offsets(self, context, time);
             }
             offsets::expire_topics(self, context);
         }
         queue::follow_all_topic_names(self, context);
         self.check_totals();
-        self.finish_round(context)
+        Round { expired, ..self.finish_round(context) }
     }
 
     /// Completes the load: starts a new session for every member, and recomputes unfinished

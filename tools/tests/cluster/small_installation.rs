@@ -67,3 +67,21 @@ async fn check_warns_before_a_disk_refuses_records() {
     broker.run(&["topic", "alter", "logs", "--config", "retention.bytes=2MiB", "--yes"]).good();
     until("the warning ends", || !check(&broker).contains("\"disk-")).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
+async fn log_names_the_group_whose_offsets_expire() {
+    let folder = tempfile::tempdir().unwrap();
+    let settings =
+        ["groups.offsets_retention_overrides=weekly=1ms", "groups.cleanup_interval_ms=50ms"];
+    let broker = Broker::start_set(&folder.path().join("data"), &settings, &[]);
+    broker.run(&["topic", "create", "logs"]).good();
+    publish(&intolerant(&client_of(&broker)).await, "logs", 10).await.unwrap();
+    for group in ["nightly", "weekly"] {
+        broker.run(&["consume", "logs", "--group", group]).good();
+    }
+    broker.log_until("unused offsets have expired");
+    let log = broker.log();
+    let mut lines = log.lines().filter(|line| line.contains("unused offsets have expired"));
+    assert!(lines.all(|line| line.contains("weekly")), "{log}");
+}

@@ -302,6 +302,13 @@ impl Serving {
         for fenced in &round.fenced {
             tracing::info!(group = %fenced.group, member = %fenced.member, reason = fenced.reason, "a member was fenced");
         }
+        for group in &round.expired {
+            tracing::info!(
+                %group,
+                "unused offsets have expired (groups.offsets_retention_ms), so the next reader \
+                 begins like a new group"
+            );
+        }
         self.options.metrics.fenced.increment(round.fenced.len() as u64);
         self.options.metrics.transactions.displaced_ids.increment(round.displaced_ids);
         self.log_refused_participants(&round);
