@@ -206,8 +206,8 @@ impl Passes {
                 // This is usual after an upgrade or a crash, so it is no warning.
                 tracing::info!(
                     %partition, %from,
-                    "misplaced batches cannot be ruled out: neither the checksum list nor another \
-                     replica has these batches, so only their own checksums are checked"
+                    "the scrub checks only the batches' own checksums: the checksum list lacks \
+                     them, as is usual after a crash or an upgrade, and no other replica has them"
                 );
             }
             others

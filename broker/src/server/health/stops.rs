@@ -228,7 +228,8 @@ impl WatchedDisk<'_> {
         let stops = self.sharing.stops();
         for stop in stops.iter().filter(|stop| !former.contains(stop)) {
             let explanation = stop.explanation(self.table.me());
-            tracing::warn!(stop = topics(stop), "a disk stops new records: {explanation}");
+            let stop = topics(stop);
+            tracing::warn!(stop, "a disk stops new records of {stop}: {explanation}");
         }
         for stop in former.iter().filter(|stop| !stops.contains(stop)) {
             tracing::info!(stop = topics(stop), directory = stop.path, "a disk has ended a stop");

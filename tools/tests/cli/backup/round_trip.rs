@@ -280,12 +280,12 @@ fn skipped_damage_replaces_no_intact_copy() {
 fn scrub_names_the_batches_that_have_no_witness() {
     let mut site = Site::backed_up();
     assert_eq!(site.broker.stop(), 0);
-    assert!(!site.broker.log().contains("misplaced batches"), "{}", site.broker.log());
+    assert!(!site.broker.log().contains("the scrub checks only"), "{}", site.broker.log());
     for file in files(&site.path("data")) {
         if file.extension().is_some_and(|it| it == "checksums") {
             std::fs::remove_file(file).unwrap();
         }
     }
     let broker = Broker::start_set(&site.path("data"), &["storage.scrub_interval_ms=1s"], &[]);
-    broker.log_until("misplaced batches cannot be ruled out");
+    broker.log_until("the scrub checks only the batches' own checksums");
 }
