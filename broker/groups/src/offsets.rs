@@ -301,7 +301,8 @@ pub(crate) fn delete_offsets(
 
 /// Deletes the offsets that nobody has used for longer than the retention time: those of groups
 /// without members, and those of former topics. Nobody can use the offsets of a topic in the
-/// trash, so they stay. Returns the groups that have lost offsets.
+/// trash, so they stay, and the broker's last downtime does not count either. Returns the groups
+/// that have lost offsets.
 pub(crate) fn expire_offsets(
     groups: &mut Groups,
     context: &GroupContext<'_>,
@@ -311,7 +312,10 @@ pub(crate) fn expire_offsets(
     for (name, group) in groups.table.iter().filter(|(_, group)| !group.is_queue()) {
         let kept = groups.options.retention_of(name);
         let kept_ms = i64::try_from(kept.as_millis()).unwrap_or(i64::MAX);
-        let is_old = |time: TimestampMs| expiry_time.since(time) > kept_ms;
+        let is_old = |time: TimestampMs| {
+            let down_ms = context.downtime.map_or(0, |downtime| downtime.after(time));
+            expiry_time.since(time).saturating_sub(down_ms) > kept_ms
+        };
         let mut has_pending = groups.pending_offsets.count(name) > 0;
         if planted(Defect::ExpireWithPendingOffsets) {
             has_pending = false;

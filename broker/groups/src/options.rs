@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use thalweg_config::GroupsConfig;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
-use thalweg_runtime::Monotonic;
+use thalweg_runtime::{Downtime, Monotonic};
 use thalweg_units::Millis;
 
 use crate::shares::OtherShards;
@@ -199,6 +199,8 @@ pub struct GroupContext<'a> {
     pub wall: TimestampMs,
     /// How far `wall` may be ahead of the true time; `None` if that is unknown.
     pub uncertainty_ms: Option<i64>,
+    /// The broker's last long stop, in which no group could use its offsets.
+    pub downtime: Option<Downtime>,
     pub topics: &'a dyn ClusterTopics,
     /// The number of groups in other shards of this broker.
     pub groups_elsewhere: usize,

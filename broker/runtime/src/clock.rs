@@ -90,6 +90,25 @@ pub trait Clock: Debug + Send + Sync + 'static {
     fn trusted_time(&self) -> Option<TimestampMs> {
         Some(self.wall())
     }
+
+    /// The long stop that has preceded this start of a single broker, if there was one.
+    fn downtime(&self) -> Option<Downtime> {
+        None
+    }
+}
+
+/// A time in which the only broker did not run, so that no client could use it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Downtime {
+    pub stopped: TimestampMs,
+    pub started: TimestampMs,
+}
+
+impl Downtime {
+    /// The milliseconds of the downtime that lie after `time`.
+    pub fn after(self, time: TimestampMs) -> i64 {
+        self.started.since(self.stopped.max(time)).max(0)
+    }
 }
 
 /// The system's clocks.

@@ -1,14 +1,14 @@
 //! The clock of a running broker: the machine's clock, held against [`ClockTrust`] at each use.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use thalweg_protocol::TimestampMs;
 use thalweg_safeguards::MutexExt;
 use thalweg_safeguards::defects::{Defect, planted};
 
-use crate::clock::{Clock, Monotonic};
+use crate::clock::{Clock, Downtime, Monotonic};
 use crate::clock_trust::{
     ClockDistrust, ClockSample, ClockTrust, PeerTimes, Stamping, StoredClock,
 };
@@ -26,6 +26,7 @@ pub struct GuardedClock {
     /// A copy of the state's [`Stamping`], so that appends take no lock.
     reference_ms: AtomicI64,
     is_outvoted: AtomicBool,
+    downtime: OnceLock<Downtime>,
 }
 
 impl GuardedClock {
@@ -37,7 +38,13 @@ impl GuardedClock {
             trust: Mutex::new(trust),
             reference_ms: AtomicI64::new(reference_ms),
             is_outvoted: AtomicBool::new(is_outvoted),
+            downtime: OnceLock::new(),
         }
+    }
+
+    /// Remembers the [downtime](Clock::downtime) before this start. Only the first call counts.
+    pub fn note_downtime(&self, downtime: Downtime) {
+        self.downtime.get_or_init(|| downtime);
     }
 
     /// Why the wall clock may be wrong at this moment.
@@ -104,6 +111,10 @@ impl Clock for GuardedClock {
         let wall = self.machine.wall();
         let now = self.machine.uptime();
         Stamping { reference_ms, is_outvoted }.stamp(ClockSample { now, wall })
+    }
+
+    fn downtime(&self) -> Option<Downtime> {
+        self.downtime.get().copied()
     }
 
     fn expiry_time(&self) -> Option<TimestampMs> {

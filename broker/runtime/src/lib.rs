@@ -27,7 +27,7 @@ mod tasks;
 pub mod transport;
 
 pub use blocking::{block_here, run_blocking, run_blocking_unboxed};
-pub use clock::{Clock, ManualClock, Monotonic, SystemClock};
+pub use clock::{Clock, Downtime, ManualClock, Monotonic, SystemClock};
 pub use clock_trust::{
     CLOCK_DIFFERENCE_MAX, ClockDistrust, PeerTime, PeerTimes, StoredClock, StoredStep,
 };

@@ -19,8 +19,8 @@ use thalweg_metrics::HealthMetrics;
 use thalweg_problems::{ProblemKind, Readiness};
 use thalweg_protocol::{BrokerId, TimestampMs};
 use thalweg_runtime::{
-    CLOCK_DIFFERENCE_MAX, Clock, ClockDistrust, GuardedClock, Monotonic, PeerTime, PeerTimes,
-    run_blocking,
+    CLOCK_DIFFERENCE_MAX, Clock, ClockDistrust, Downtime, GuardedClock, Monotonic, PeerTime,
+    PeerTimes, run_blocking,
 };
 use thalweg_safeguards::MutexExt;
 use thalweg_storage::LogDir;
@@ -46,7 +46,7 @@ const CONTROLLER_TIME_KEPT: Duration = Duration::from_secs(15);
 /// The pause after a failed write of the state.
 const STORE_AGAIN: Duration = Duration::from_mins(1);
 
-/// The shortest downtime that a single broker logs in hours.
+/// The shortest downtime that a single broker logs in hours, and that groups' offsets outlast.
 const LONG_STOP_MINUTES: i64 = 60;
 
 /// A larger difference fails the check of the cluster: the operator has to look at the clock before
@@ -145,6 +145,9 @@ impl ClockWatch {
             && let Some(stored) = self.file.stored()
         {
             log_long_stop(stored.reference, now);
+            if now.since(stored.reference) / 60_000 >= LONG_STOP_MINUTES {
+                clock.note_downtime(Downtime { stopped: stored.reference, started: now });
+            }
         }
     }
 

@@ -197,7 +197,7 @@ async fn group_that_cannot_be_written_names_full_disk() {
     for has_groups in [false, true] {
         assert!(fixture.stop());
         fixture.restart_with(|config| {
-            config.storage.free_bytes_min = Some(ByteSize::gib(1024 * 1024))
+            config.storage.free_bytes_min = Some(ByteSize::gib(1024 * 1024));
         });
         let address = fixture.broker().addresses()[0].to_string();
         let timeout = Duration::from_secs(1);

@@ -1,6 +1,7 @@
 //! A single broker with a small disk, whose owner has no Prometheus.
 
 use thalweg_client::Client;
+use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, thalweg, until};
 use thalweg_launcher::process::{self, ANY_PORT};
 use thalweg_shutdown::MountedImage;
@@ -68,20 +69,32 @@ async fn check_warns_before_a_disk_refuses_records() {
     until("the warning ends", || !check(&broker).contains("\"disk-")).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// Of two groups from before the holiday, only the group with a short retention expires.
+#[test]
 #[ignore = "slow: runs real processes"]
-async fn log_names_the_group_whose_offsets_expire() {
+fn offsets_outlast_a_holiday_and_their_expiry_is_logged() {
+    const EXPIRED: &str = "unused offsets have expired";
     let folder = tempfile::tempdir().unwrap();
-    let settings =
-        ["groups.offsets_retention_overrides=weekly=1ms", "groups.cleanup_interval_ms=50ms"];
-    let broker = Broker::start_set(&folder.path().join("data"), &settings, &[]);
+    let data = folder.path().join("data");
+    let shim = Shim::build();
+    let variables = shim.variables();
+    let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    // With one shard, a single cleaning judges both groups.
+    let mut broker = Broker::start_set(&data, &["groups.offsets_partitions=1"], &variables);
     broker.run(&["topic", "create", "logs"]).good();
-    publish(&intolerant(&client_of(&broker)).await, "logs", 10).await.unwrap();
-    for group in ["nightly", "weekly"] {
+    broker.run_with(&["produce", "logs"], b"before\n").good();
+    for group in ["nightly", "brief"] {
         broker.run(&["consume", "logs", "--group", group]).good();
     }
-    broker.log_until("unused offsets have expired");
+    assert_eq!(broker.stop(), 0);
+
+    shim.shift_clock(9 * 24 * 3600);
+    let settings =
+        ["groups.offsets_retention_overrides=brief=1ms", "groups.cleanup_interval_ms=50ms"];
+    let broker = Broker::start_set(&data, &settings, &variables);
+    broker.log_until(EXPIRED);
     let log = broker.log();
-    let mut lines = log.lines().filter(|line| line.contains("unused offsets have expired"));
-    assert!(lines.all(|line| line.contains("weekly")), "{log}");
+    let mut lines = log.lines().filter(|line| line.contains(EXPIRED));
+    assert!(lines.all(|line| line.contains("brief")), "{log}");
+    broker.run(&["group", "describe", "nightly"]).good();
 }

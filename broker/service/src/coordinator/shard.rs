@@ -117,7 +117,7 @@ impl Shard {
         let clock = Arc::clone(&self.options.clock);
         let mut restarts = Restarts::default();
         // `None` is a panic, and `Some(Err(_))` a violated invariant.
-        while tasks.watch("group shard", self.work()).await != Some(Ok(())) {
+        while tasks.watch("group shard", Box::pin(self.work())).await != Some(Ok(())) {
             self.options.metrics.reloads.increment(1);
             if !restarts.may_after_panic(clock.now()) {
                 return self.give_up().await;

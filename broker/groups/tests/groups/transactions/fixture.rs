@@ -54,6 +54,7 @@ pub fn context(now: u64) -> GroupContext<'static> {
         has_queues: true,
         has_maintenance: true,
         uncertainty_ms: Some(0),
+        downtime: None,
         save_bytes_elsewhere: 0,
     }
 }
