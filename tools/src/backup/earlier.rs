@@ -17,7 +17,7 @@ const KEPT_DEFAULT: Duration = Duration::from_hours(7 * 24);
 /// Each state has its own copy of the compacted topics, and its own part of the manifest.
 const STATES_MAX: usize = 16;
 
-/// A loss that this many states have is routine, as in the repartition topics of Kafka Streams. It
+/// A loss that this many states have is routine, as where a program deletes what it has read. It
 /// must not displace the state before a real mistake.
 const REPETITIONS_MAX: usize = 3;
 

@@ -56,7 +56,8 @@ struct DroppedRecords<'a> {
     offsets: Range<i64>,
 }
 
-/// Names all records that leave the backup because the log start has risen, expired or not.
+/// Names all records that leave the backup because the log start has risen, expired or not. Leaves
+/// out the records that Kafka Streams has processed and deleted.
 pub(super) fn verdict(former: &Manifest, manifest: &Manifest) -> Verdict {
     let dropped = dropped_records(former, manifest);
     let partitions = count(dropped.len(), "partition");
@@ -81,7 +82,7 @@ fn dropped_records<'a>(former: &'a Manifest, manifest: &'a Manifest) -> Vec<Drop
         let Some(former) = before.remove(&current.topic_partition) else { continue };
         let log_start = current.partition.remote_start.unwrap_or(current.partition.log_start);
         let offsets = former.partition.log_start..log_start.min(former.partition.log_end);
-        if !offsets.is_empty() {
+        if !offsets.is_empty() && !former.topic.is_emptied_by_streams() {
             dropped.push(DroppedRecords { former, current, offsets });
         }
     }

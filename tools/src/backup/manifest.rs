@@ -350,6 +350,16 @@ impl BackedUpTopic {
         self.config().remote_storage_enable
     }
 
+    /// Whether this is a repartition topic of Kafka Streams, from which no retention deletes. The
+    /// application deletes each record once it has processed that record, so nothing is lost.
+    pub(super) fn is_emptied_by_streams(&self) -> bool {
+        if !self.name.as_str().ends_with("-repartition") {
+            return false;
+        }
+        let limits = self.config().retention_limits();
+        limits.ms.is_none() && limits.bytes.is_none()
+    }
+
     fn began_as_mirror(&self) -> bool {
         self.settings.contains_key(MIRROR_FIRST_EPOCH)
     }

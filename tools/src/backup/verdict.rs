@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use thalweg_client::{ClusterId, PartitionIndex, TopicId, TopicName};
+use thalweg_client::{ClusterId, PartitionIndex, TopicId};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{count, printable};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
@@ -43,21 +43,21 @@ pub(super) fn enforce(
 /// A partition as the subject of findings.
 #[derive(Clone, Copy)]
 pub(super) struct PartitionName<'a> {
-    topic: &'a TopicName,
+    topic: &'a BackedUpTopic,
     index: u32,
 }
 
 impl<'a> PartitionName<'a> {
     pub(super) fn new(topic: &'a BackedUpTopic, index: PartitionIndex) -> Self {
-        Self { topic: &topic.name, index: index.get().unsigned_abs() }
+        Self { topic, index: index.get().unsigned_abs() }
     }
 
     pub(super) fn subject(self) -> Subject {
-        Subject::Partition { topic: self.topic.to_string(), partition: self.index }
+        Subject::Partition { topic: self.topic.name.to_string(), partition: self.index }
     }
 
     pub(super) fn subject_of(self, offsets: Range<i64>) -> Subject {
-        Subject::Records { topic: self.topic.to_string(), partition: self.index, offsets }
+        Subject::Records { topic: self.topic.name.to_string(), partition: self.index, offsets }
     }
 
     /// A finding about these offsets, with the details `partition`, `first` and `last`.
@@ -223,7 +223,7 @@ impl LogFacts<'_> {
     pub(super) fn verdict(&self) -> Verdict {
         let mut verdict = Verdict::default();
         let Some(former) = self.former else { return verdict };
-        if former.log_end < self.log_start {
+        if former.log_end < self.log_start && !self.name.topic.is_emptied_by_streams() {
             let uncopied = former.log_end..self.log_start;
             verdict.add(self.name.records(backup::UNCOPIED_RECORDS, uncopied));
         }

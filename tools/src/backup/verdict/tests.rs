@@ -2,6 +2,7 @@
 
 mod random;
 
+use thalweg_client::TopicName;
 use thalweg_config::REMOTE_STORAGE_ENABLE;
 use thalweg_protocol::batch::HEADER_BYTES;
 use thalweg_verdicts::Handling;
@@ -316,4 +317,29 @@ fn dropped_records_share_one_message() {
     let message = "the backup has dropped records that the cluster no longer has, in 2 partitions: \
                    t1:0 (offsets 0 to 0), t1:2 (offsets 0 to 3) [dropped-records]";
     assert_eq!(verdict.rule(&[]).warnings, [message]);
+}
+
+#[test]
+fn deletions_by_kafka_streams_are_no_loss() {
+    for (name, retention_ms, retention_bytes, is_loss) in [
+        ("app-words-repartition", "-1", "-1", false),
+        ("app-words-repartition", "1000", "-1", true),
+        ("app-words-repartition", "-1", "1000", true),
+        ("words", "-1", "-1", true),
+    ] {
+        let with_offsets = |offsets| {
+            let settings = [("retention.ms", retention_ms), ("retention.bytes", retention_bytes)];
+            BackedUpTopic {
+                name: TopicName::new(name).unwrap(),
+                settings: settings.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
+                ..topic(1, vec![copy(offsets)])
+            }
+        };
+        let former = with_offsets(0..4);
+        let mut verdict = log(&former, &former.partitions[0], 7..9).verdict();
+        let later = manifest(vec![with_offsets(7..9)]);
+        verdict.extend(losses::verdict(&manifest(vec![former]), &later));
+        let losses = [backup::UNCOPIED_RECORDS, backup::DROPPED_RECORDS];
+        check(&verdict, if is_loss { &losses } else { &[] });
+    }
 }
