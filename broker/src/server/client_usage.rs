@@ -1,13 +1,15 @@
 //! Counts one connection of a client in the metrics, and in the table of clients.
 //!
 //! The table needs the connection's user and library, which its first requests reveal. Until then,
-//! those requests are only counted here.
+//! those requests are only counted here. Java names its library after its login. So a connection is
+//! listed as open from its login on, but its counts may wait for one further request.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use thalweg_auth::{FormerPasswordFlag, LoginSession, Principal};
 use thalweg_metrics::{KafkaRequests, OpenConnection};
+use thalweg_protocol::kafka::ApiKey;
 use thalweg_runtime::Monotonic;
 use thalweg_service::api::{ClientMeter, ClientName, ClientTable, ListedConnection, Services};
 
@@ -23,8 +25,10 @@ pub(super) struct ClientUsage {
     /// Whether a login may still change the user.
     awaits_user: bool,
     listed: Option<ListedConnection>,
-    /// The requests before the connection was listed.
-    unlisted_requests: u64,
+    /// Whether the table has counted the opening of this connection.
+    is_counted: bool,
+    /// The requests that the table has not counted yet.
+    uncounted_requests: u64,
     last_arrived: Monotonic,
 }
 
@@ -55,7 +59,8 @@ impl ClientUsage {
             former_password: FormerPasswordFlag::default(),
             awaits_user,
             listed: None,
-            unlisted_requests: 0,
+            is_counted: false,
+            uncounted_requests: 0,
             last_arrived: services.clock.now(),
         }
     }
@@ -96,13 +101,19 @@ impl ClientUsage {
                 requests.received(api.name(), version);
             }
         }
-        if self.listed.is_some() && !is_renamed {
+        if self.is_counted && !is_renamed {
             return meter.requested(1, arrived);
         }
-        self.unlisted_requests += 1;
+        self.uncounted_requests += 1;
         self.last_arrived = arrived;
-        if !self.awaits_user {
-            *meter = self.list();
+        if self.awaits_user {
+            return;
+        }
+        *meter = self.list();
+        let is_login = request.kind == Some(RequestKind::Kafka(ApiKey::SaslAuthenticate));
+        let awaits_library = is_login && self.origin.library.is_empty();
+        if !awaits_library {
+            self.count(meter);
         }
     }
 
@@ -112,19 +123,27 @@ impl ClientUsage {
         let name = ClientName::new(user, client_id, *address, library);
         let connection = self.table.add(name, self.former_password.clone());
         let meter = connection.meter();
-        if self.listed.replace(connection).is_none() {
+        if let Some(former) = self.listed.replace(connection) {
+            self.table.withdraw(former);
+        }
+        meter
+    }
+
+    fn count(&mut self, meter: &ClientMeter) {
+        if !self.is_counted {
+            self.is_counted = true;
             meter.connected();
         }
-        meter.requested(std::mem::take(&mut self.unlisted_requests), self.last_arrived);
-        meter
+        meter.requested(std::mem::take(&mut self.uncounted_requests), self.last_arrived);
     }
 }
 
 /// A client that only connects, or whose logins fail, is a load, too.
 impl Drop for ClientUsage {
     fn drop(&mut self) {
-        if self.listed.is_none() {
-            self.list();
+        if !self.is_counted {
+            let meter = self.list();
+            self.count(&meter);
         }
     }
 }

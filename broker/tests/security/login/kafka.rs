@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use serde_json::json;
-use thalweg_client::AccessChange;
+use thalweg_client::{AccessChange, ClientQuery};
 use thalweg_config::{AccessMode, Address, Listener, TlsMode};
-use thalweg_harness::TokenSigner;
+use thalweg_harness::{TokenSigner, until_async};
 use thalweg_protocol::access::{Acl, Operation, Pattern, ScramHash};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
@@ -184,4 +184,45 @@ async fn open_broker_with_tls_offers_no_login() {
     let mut wire = LoginConnection::tls(&broker, None).await;
     assert_eq!(wire.choose(1, "PLAIN").await.error_code, ErrorCode::ILLEGAL_SASL_STATE);
     assert!(wire.is_served().await);
+}
+
+/// Java names its library only after its login, and other libraries never do.
+#[tokio::test]
+async fn client_is_listed_once_whenever_it_is_named() {
+    let broker = Secured::started(TlsMode::Optional, AccessMode::Enforce);
+    let admin = admin_client(&broker).admin();
+    // The library, the open connections, and all connections of each Kafka client.
+    let listed = async || -> Vec<String> {
+        let mut clients = admin.list_clients(&ClientQuery::default()).await.unwrap().clients;
+        clients.retain(|client| !client.library.starts_with("thalweg"));
+        clients.sort_by(|left, right| left.library.cmp(&right.library));
+        clients
+            .iter()
+            .map(|it| format!("{:?} {} {}", it.library, it.connections, it.total.connects))
+            .collect()
+    };
+    let logged_in = async || {
+        let mut wire = LoginConnection::plain(&broker).await;
+        assert!(wire.logs_in(admin_login()).await);
+        wire
+    };
+    let named = ApiVersionsRequest {
+        client_software_name: "java".to_owned(),
+        client_software_version: "4".to_owned(),
+    };
+
+    let mut java = [logged_in().await, logged_in().await];
+    assert_eq!(listed().await, [r#""" 2 0"#]);
+    for wire in &mut java {
+        wire.call(3, &named).await.unwrap();
+    }
+    assert_eq!(listed().await, [r#""java/4" 2 2"#]);
+
+    let mut nameless = logged_in().await;
+    assert!(nameless.is_served().await);
+    drop(logged_in().await);
+    until_async("the silent connection is counted", async || {
+        (listed().await == [r#""" 1 2"#, r#""java/4" 2 2"#]).then_some(())
+    })
+    .await;
 }

@@ -107,7 +107,7 @@ impl ClientState {
 /// Counts a connection as open until it is dropped.
 #[derive(Debug)]
 pub struct ListedConnection {
-    client: Arc<MeteredClient>,
+    pub(super) client: Arc<MeteredClient>,
     number: u64,
 }
 

@@ -61,6 +61,18 @@ impl ClientTable {
         ListedConnection::new(self.client(&mut state, name), former_password)
     }
 
+    /// Removes the entry of a connection that was added again under a more exact name. Forgets the
+    /// former client, unless another connection is open or was counted there.
+    pub fn withdraw(&self, connection: ListedConnection) {
+        let mut state = self.state.locked();
+        let client = Arc::clone(&connection.client);
+        drop(connection);
+        let client_state = client.state.locked();
+        if client_state.connections() == 0 && client_state.usage.connects.total() == 0 {
+            state.clients.remove(&client.name);
+        }
+    }
+
     pub(super) fn clients(&self) -> Vec<Arc<MeteredClient>> {
         let mut state = self.state.locked();
         self.sweep_if_due(&mut state);
