@@ -10,7 +10,7 @@
 //! the broker has started. Accepts on the runtime for control, so that a broker of a cluster still
 //! answers probes and votes after it has noticed that a disk blocks all other threads.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -64,7 +64,7 @@ pub(super) async fn accept(socket: PortListener, listener: Arc<ListenerContext>)
 
 /// Starts the task of a new connection.
 pub(super) fn take(stream: TcpStream, address: SocketAddr, listener: &Arc<ListenerContext>) {
-    let counted = Counted::new(&listener.metrics);
+    let counted = Counted::new(&listener.metrics, address.ip());
     // The limits for clients do not apply to brokers. Only the first request shows which of the two
     // it is, so even a connection beyond the limits may send one.
     let admitted = listener.limits.admission.admit(address.ip());
@@ -87,14 +87,15 @@ pub(super) fn take(stream: TcpStream, address: SocketAddr, listener: &Arc<Listen
 /// Counts a connection as open until it is dropped, then as closed, exactly once.
 struct Counted {
     metrics: Arc<ConnectionMetrics>,
+    host: IpAddr,
     reason: &'static str,
 }
 
 impl Counted {
-    fn new(metrics: &Arc<ConnectionMetrics>) -> Self {
+    fn new(metrics: &Arc<ConnectionMetrics>, host: IpAddr) -> Self {
         metrics.accepted();
         // The reason if the task panics, or if a stop does not wait for it any longer.
-        Self { metrics: Arc::clone(metrics), reason: "dropped" }
+        Self { metrics: Arc::clone(metrics), host, reason: "dropped" }
     }
 
     fn end(mut self, reason: &'static str) {
@@ -325,6 +326,7 @@ fn report(
     peer: &dyn std::fmt::Display,
     closed: &Closed,
 ) {
+    let host = counted.host;
     counted.end(closed.label());
     match closed {
         Closed::ByClient
@@ -341,12 +343,17 @@ fn report(
                 listener.metrics.malformed(frontend.label());
             }
             let now = listener.clock.now();
-            if let Closed::NotAccepted(reason) = closed
-                && !listener.log_limiter.is_new(reason, now)
-            {
-                return;
-            }
-            if let Some(suppressed) = listener.log_limiter.permit(now) {
+            // With a wrong setting, the other side tries again several times a second.
+            let is_new = match closed {
+                Closed::NotAccepted(reason) => listener.log_limiter.is_new(reason, now),
+                Closed::Tls(_) | Closed::Login(_) => {
+                    listener.log_limiter.is_new(&format!("{host}: {closed}"), now)
+                }
+                _ => true,
+            };
+            if !is_new {
+                tracing::debug!(%peer, reason = %closed, "connection closed");
+            } else if let Some(suppressed) = listener.log_limiter.permit(now) {
                 // JSON logs of earlier releases have this name.
                 tracing::warn!(%peer, reason = %closed, unsaid = suppressed, "connection closed");
             }

@@ -101,6 +101,28 @@ async fn log_names_the_setting_that_helps() {
 }
 
 #[tokio::test]
+async fn client_that_keeps_trying_causes_one_warning() {
+    let log = CapturedLog::of_process();
+    let keys = SocketKeys::new();
+    let (_broker, at) = broker(|it| keys.secure(it, TlsMode::Required));
+    let request = request_frame(0, 1, Some("plain"), &ApiVersionsRequest::default());
+    let mut warned = Vec::new();
+    // The connections stay, so that no other test gets their ports.
+    let mut attempts = Vec::new();
+    for _ in 0..3 {
+        let mut kafka = Connection::connect(&at.to_string()).await;
+        let name = kafka.name();
+        kafka.write(&request.concat()).await.unwrap();
+        kafka.closed().await;
+        logged(&log, &[&name, "security.protocol=SSL"]).await;
+        warned.push(log.has_line(&[&name, "security.protocol=SSL", "WARN"]));
+        attempts.push(kafka);
+    }
+    assert_eq!(warned, [true, false, false]);
+    drop(attempts);
+}
+
+#[tokio::test]
 async fn mode_of_a_listener_does_not_apply_to_brokers() {
     let keys = SocketKeys::new();
     let (_broker, at) = broker(|config| {
