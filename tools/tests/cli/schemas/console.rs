@@ -221,3 +221,15 @@ fn edit_that_may_move_a_branch_is_named() {
     let path = "/v1/topics/events/records?format=json&value_schema=list";
     assert!(http.post(path, "application/x-ndjson", &line).good().text().contains(WARNING));
 }
+
+#[test]
+fn only_a_long_key_takes_room_from_the_values() {
+    let site = Site::with_orders();
+    let produce = "produce orders --key-schema orders-value --value-schema orders-value";
+    for (key, is_long) in [(r#"{"id":1}"#, false), (r#"{"id":1234567890}"#, true)] {
+        site.run_with(&format!("{produce} --key {key}"), r#"{"id":1}"#).good();
+        let page = site.http().get("/topics/orders").good().text();
+        assert!(page.contains(r#"class="key mono"#), "{page}");
+        assert_eq!(page.contains("key mono long"), is_long, "{page}");
+    }
+}

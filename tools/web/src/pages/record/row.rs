@@ -60,8 +60,8 @@ impl RecordTable {
         let key = record.key.as_deref();
         let value = record.value.as_deref();
         let decoded = decode(&self.decoder, record).await;
-        let is_long_key =
-            decoded.key.is_some() || key.is_some_and(|it| it.len() > SHORT_KEY_BYTES_MAX);
+        let shown_key = decoded.key_json().map(str::as_bytes).or(key);
+        let is_long_key = shown_key.is_some_and(|it| it.len() > SHORT_KEY_BYTES_MAX);
         let document = decoded.value_json().map(str::as_bytes).or(value).unwrap_or_default();
         let partition = record.partition.get();
         let offset = record.offset.get();
