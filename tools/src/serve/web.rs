@@ -18,6 +18,7 @@ use thalweg_auth::HttpCredentials;
 use thalweg_broker::{HttpApi, HttpCaller, HttpPort, HttpRefusal};
 use thalweg_client::{Client, ClientBuilder, PasswordMechanism};
 use thalweg_config::{AccessMode, Address, BrokerConfig, HttpApiMode, TlsMode};
+use thalweg_operations::clients::HTTP_CLIENT_ID;
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::access::ScramHash;
 use thalweg_registry_client::Decoder;
@@ -82,7 +83,7 @@ fn client(config: &BrokerConfig, api: &HttpApi, logs_in: bool) -> ClientBuilder 
         let api = api.clone();
         async move { api.connect(&address, logs_in).await }
     };
-    let client = Client::builder().bootstrap(bootstrap).client_name("thalweg-http").dialer(dial);
+    let client = Client::builder().bootstrap(bootstrap).client_name(HTTP_CLIENT_ID).dialer(dial);
     client.allow_cleartext(config.access.allow_cleartext).api_timeout(API_TIMEOUT)
 }
 

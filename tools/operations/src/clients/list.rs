@@ -21,6 +21,9 @@ const OF_TOPIC_MAX: Duration = Duration::from_secs(3);
 /// The most clients of each broker in that description.
 const OF_TOPIC_CLIENTS_MAX: u32 = 100;
 
+/// The client id of the HTTP API and the console, and so of their callers.
+pub const HTTP_CLIENT_ID: &str = "thalweg-http";
+
 /// The clients that one row of the list sums.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
@@ -115,6 +118,15 @@ impl ClientOrder {
     fn key(self, client: &ListedClient) -> (u64, u64) {
         let ListedClient { recent, total, .. } = client;
         match self {
+            // Whoever watches the console causes these requests, which would outrank quiet
+            // applications.
+            Self::Load
+                if client.client_id == HTTP_CLIENT_ID
+                    && recent.written_bytes == 0
+                    && recent.read_bytes == 0 =>
+            {
+                (0, total.load())
+            }
             Self::Load => (recent.load(), total.load()),
             Self::Written => (recent.written_bytes, total.written_bytes),
             Self::Read => (recent.read_bytes, total.read_bytes),
@@ -153,7 +165,10 @@ pub async fn of_topic(admin: &Admin, topic: &str) -> Option<Vec<ShownClient>> {
     unsupported.is_empty().then(|| clients.into_iter().map(ShownClient::of).collect())
 }
 
-fn arranged(mut clients: Vec<ListedClient>, selection: &ClientSelection) -> Vec<ShownClient> {
+pub(crate) fn arranged(
+    mut clients: Vec<ListedClient>,
+    selection: &ClientSelection,
+) -> Vec<ShownClient> {
     clients.retain(|client| client.uses_former_password || !selection.former_password);
     for client in &mut clients {
         selection.by.generalise(client);
@@ -216,6 +231,19 @@ mod tests {
         assert_eq!(rows(&ClientSelection { by: Grouping::ClientId, ..all() }), ["/new", "/old"]);
         assert_eq!(rows(&ClientSelection { sort: ClientOrder::Written, ..all() })[0], "ann/old");
         assert_eq!(rows(&ClientSelection { former_password: true, ..all() }), ["ann/old"]);
+    }
+
+    #[test]
+    fn console_ranks_first_only_if_it_moves_records() {
+        let first = |written_bytes, sort| {
+            let mut console = client("ann", HTTP_CLIENT_ID, written_bytes, 0);
+            console.recent.requests = 100;
+            let selection = ClientSelection { sort, ..ClientSelection::default() };
+            arranged(vec![console, client("bob", "shop", 9, 0)], &selection).remove(0).client_id
+        };
+        assert_eq!(first(0, ClientOrder::Load), "shop");
+        assert_eq!(first(1, ClientOrder::Load), HTTP_CLIENT_ID);
+        assert_eq!(first(0, ClientOrder::Requests), HTTP_CLIENT_ID);
     }
 
     #[test]

@@ -5,6 +5,9 @@
 mod list;
 mod shown;
 
-pub use list::{ClientList, ClientOrder, ClientSelection, Grouping, list, of_topic};
+pub(crate) use list::arranged;
+pub use list::{
+    ClientList, ClientOrder, ClientSelection, Grouping, HTTP_CLIENT_ID, list, of_topic,
+};
 pub use shown::ShownClient;
 pub(crate) use shown::rate;

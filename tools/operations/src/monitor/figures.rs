@@ -12,7 +12,7 @@ use super::diagnosis::Diagnosed;
 use super::history::SampleHistory;
 use super::sample::Sample;
 use crate::broker_state::{BrokerState, Fullness, ShownState, directory_problem};
-use crate::clients::{self, ShownClient};
+use crate::clients::{self, ClientSelection, ShownClient};
 use crate::migration::mirror_source;
 use crate::rate::{Rate, sum};
 use crate::remote::is_tiered;
@@ -165,10 +165,9 @@ impl Figures {
             brokers: seen.values().map(|it| broker(it, sample, &topics)).collect(),
             topics,
             groups,
-            clients: sample
-                .clients
-                .as_ref()
-                .map(|listing| listing.clients.iter().cloned().map(ShownClient::of).collect()),
+            clients: sample.clients.as_ref().map(|listing| {
+                clients::arranged(listing.clients.clone(), &ClientSelection::default())
+            }),
         }
     }
 
