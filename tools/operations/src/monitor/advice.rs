@@ -16,6 +16,9 @@ use crate::values::{self, age, count};
 /// From this age on, a lag needs an explanation even if it is normal for the group.
 const EXPLAINED_MS_MIN: i64 = 10_000;
 
+/// The records that the advice for a stuck partition offers to show.
+const NEXT_RECORDS_MAX: i64 = 10;
+
 const LOST_LOCKS_REMEDY: &str = "These jobs run again or die, even if they have succeeded. Unless a worker has \
      crashed, lengthen the lock with `thalweg queue alter --lock`, or let the workers renew their locks or take fewer \
      jobs at a time (`max.poll.records`).";
@@ -45,7 +48,7 @@ fn fixed_advice(group: &MonitoredGroup, status: Status) -> Option<&'static str> 
             "Its members own no partition. They are still joining, or their subscription matches no topic."
         }
         Status::UnknownTopic => TOPICS_REMEDY,
-        Status::Restarting => {
+        Status::Restarting if group.partitions.iter().all(|it| it.committed.is_none()) => {
             "If you restart them because they get no records, they may begin at the end: see `auto.offset.reset`. Otherwise \
              look in their logs for a record that makes them crash, or for work that outlasts `max.poll.interval.ms`."
         }
@@ -63,7 +66,7 @@ fn fixed_advice(group: &MonitoredGroup, status: Status) -> Option<&'static str> 
         }
         Status::OpenTransaction => {
             "Members that read only committed records wait until the producer ends the transaction, its timeout \
-             expires, or `thalweg transaction abort` aborts it."
+             expires, or `thalweg transaction abort` aborts it. If the producer hangs, restart it."
         }
         Status::AtSource => {
             "Its lag is that of the last copied offsets. To move it, stop its consumers, run `thalweg migrate --once`, and \
@@ -148,19 +151,25 @@ fn with_figures(
                 age(Duration::from_millis(left_ms))
             )
         }
-        Status::StuckPartition if progress.restarts > 0 => {
-            format!(
-                "Its members have restarted {} in a row. {RESTARTS_REMEDY}",
-                count(progress.restarts, "time")
-            )
+        Status::Restarting => {
+            let unread = group.partitions.iter().filter(|it| it.lag_records > Some(0));
+            let oldest = unread.max_by_key(|it| it.lag_ms);
+            let skipping = oldest.and_then(|it| skipping(group, it)).unwrap_or_default();
+            format!("{RESTARTS_REMEDY}{skipping}")
         }
+        Status::StuckPartition if progress.restarts > 0 => format!(
+            "Its members have restarted {} in a row. {RESTARTS_REMEDY}{}",
+            count(progress.restarts, "time"),
+            skipping(group, culprit?).unwrap_or_default()
+        ),
         Status::StuckPartition => format!(
-            "{} {} hangs, fails on the next record or one shortly after it, or no longer commits. Look in its log.",
+            "{} {} hangs, fails on the next record or one shortly after it, or no longer commits. Look in its log.{}",
             commit_interval_sentence(group),
             culprit?
                 .owner
                 .as_deref()
-                .map_or("Its reader".to_owned(), |it| format!("Member {}", values::printable(it)))
+                .map_or("Its reader".to_owned(), |it| format!("Member {}", values::printable(it))),
+            skipping(group, culprit?).unwrap_or_default()
         ),
         // The group runs on a schedule, and may miss one run.
         Status::BetweenRuns => format!(
@@ -182,6 +191,20 @@ fn with_figures(
         }
         _ => return trend(group, status, culprit),
     })
+}
+
+/// Further sentences that say how to find a record on which readers fail, and how to get past it.
+/// A queue gives such a job up by itself.
+fn skipping(group: &MonitoredGroup, followed: &Followed) -> Option<String> {
+    let Followed { topic, partition, .. } = followed;
+    let from = followed.committed.filter(|_| group.queue.is_none() && !topic.is_empty())?;
+    let until = followed.high_watermark?.min(from.saturating_add(NEXT_RECORDS_MAX));
+    let name = values::shell_word(&values::printable(&group.group));
+    Some(format!(
+        " `thalweg consume {topic} --partition {partition} --from {from} --until {until} --format json` shows the \
+         next records. To skip a record and all before it, stop the members, and run \
+         `thalweg group reset {name} --topic {topic}:{partition} --to OFFSET --execute` with the offset after that record."
+    ))
 }
 
 /// The advice for the statuses that depend on whether the lag grows or shrinks.

@@ -153,6 +153,34 @@ fn advice_shows_the_figures_of_a_trend() {
 }
 
 #[test]
+fn advice_leads_past_a_record_on_which_members_fail() {
+    for (restarts, stuck_for) in [(3, None), (3, STUCK), (0, STUCK)] {
+        let mut group = group(&[(600, 10), (4, 10), (600, 10)]);
+        group.group = "night shift".to_owned();
+        group.progress.restarts = restarts;
+        group.partitions[1].lag_ms = Some(7_200_000);
+        group.partitions[1].high_watermark = Some(5);
+        group.partitions[1].stuck_for = stuck_for;
+        let advice = Diagnosed::of(group).advice().unwrap();
+        for command in [
+            "consume events --partition 1 --from 1 --until 5 --format json",
+            "group reset 'night shift' --topic events:1 --to OFFSET --execute",
+        ] {
+            assert!(advice.contains(&format!("`thalweg {command}`")), "{advice}");
+        }
+        assert!(!advice.contains("auto.offset.reset"), "{advice}");
+    }
+}
+
+#[test]
+fn only_a_group_without_offsets_may_begin_at_the_end() {
+    let mut group = group(&[(600, 10)]);
+    group.progress.restarts = 3;
+    group.partitions[0].committed = None;
+    assert!(Diagnosed::of(group).advice().unwrap().contains("auto.offset.reset"));
+}
+
+#[test]
 fn silent_owner_is_named_sooner_if_a_member_waits() {
     let mut group = group(&[(600, 10)]);
     group.members[0].heartbeat_age_ms = 10_000;

@@ -187,3 +187,22 @@ fn reset_says_what_it_creates_and_changes() {
     }
     assert_eq!(http.send("POST", reset, b"").good().json()["warnings"], json!([]));
 }
+
+#[test]
+#[ignore = "slow: waits until a group counts as stuck"]
+fn advice_for_a_stuck_group_leads_past_its_record() {
+    let (_folder, broker, _) = started();
+    publish_numbers(&broker, 3);
+    let described = until_blocking("the group is stuck", || {
+        commit_as_kafka(&broker, "g", 2);
+        Some(printed(&broker, "group describe g")).filter(|it| it["status"] == "stuck-partition")
+    });
+    let advice = described["advice"].as_str().unwrap();
+    let mut commands = advice.split('`').filter_map(|text| text.strip_prefix("thalweg "));
+
+    let record = line(&broker, commands.next().unwrap()).good().json();
+    assert_eq!(record["value"], "2");
+    let after = (record["offset"].as_i64().unwrap() + 1).to_string();
+    line(&broker, &commands.next().unwrap().replace("OFFSET", &after)).good();
+    assert_eq!(printed(&broker, "group describe g")["status"], "caught-up");
+}
