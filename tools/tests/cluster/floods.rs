@@ -136,7 +136,12 @@ async fn flood_on_three_brokers_stops_no_other_topic() {
     let flood = flood_until_stopped(&client, 3).await;
     let check = cluster.run(&["cluster", "check"]);
     let said = format!("{}{}", check.stdout, check.stderr);
-    assert!(check.code == 1 && said.contains("flood takes no records: it has grown by"), "{said}");
+    assert!(check.code == 1 && said.contains("flood takes no records: it has taken"), "{said}");
+    for command in ["client list --topic flood", "topic alter flood --config retention.bytes=SIZE"]
+    {
+        assert!(said.contains(&format!("`thalweg {command}`")), "{said}");
+    }
+    assert!(cluster.run(&["client", "list", "--topic", "flood"]).good().stdout.contains("flood"));
     in_sync(&client.admin(), "flood").await;
 
     cluster.run(&["topic", "alter", "flood", "--config", "retention.bytes=1MiB", "--yes"]).good();

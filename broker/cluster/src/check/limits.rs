@@ -47,10 +47,22 @@ pub(super) fn stopped_topics(image: &Image, shows: impl Fn(&str) -> bool) -> Vec
             stop.reason(broker)
         };
         let message = format!("{} {verb} no records: {reason}", listed(&shown, names.len()));
-        let problem = Problem::new(ProblemKind::TopicStopped, message).with_remedy(stop.remedy());
+        let remedy = match (&stop.cause, shown.as_slice()) {
+            (StopCause::Flood { .. }, [topic]) => flood_remedy(topic),
+            _ => stop.remedy().to_owned(),
+        };
+        let problem = Problem::new(ProblemKind::TopicStopped, message).with_remedy(remedy);
         problem.with_topics(shown.into_iter().map(str::to_owned))
     };
     by_cause.into_values().map(problem).collect()
+}
+
+/// Free space alone ends the stop only until the flood has filled that space, too.
+fn flood_remedy(topic: &str) -> String {
+    format!(
+        "`thalweg client list --topic {topic}` names its producers; limit it with `thalweg topic alter {topic} \
+         --config retention.bytes=SIZE`, which counts for each partition, or end the flood and free space"
+    )
 }
 
 /// One warning for each rule that is broken by a topic which the user may see.

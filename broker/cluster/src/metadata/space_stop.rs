@@ -43,7 +43,7 @@ impl SpaceStop {
                 format!("the limit {name}={value} is reached on {disk}")
             }
             StopCause::Flood { growth_bytes, free_bytes, .. } => format!(
-                "it has grown by {} on {disk}, and only {} are left for other topics",
+                "it has taken {} of the last space on {disk}, and only {} are left for other topics",
                 readable_size(*growth_bytes),
                 readable_size(*free_bytes)
             ),

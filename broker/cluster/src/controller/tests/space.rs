@@ -178,8 +178,8 @@ fn flood_leaves_as_much_as_it_has_taken() {
         let mut site = mostly_steady(&vec![CAPACITY; brokers]);
         site.flood(&["flood"]);
         assert_eq!((site.used(), site.is_stopped("steady")), (9_260, false));
-        let message = "flood takes no records: it has grown by 760 B on /data of broker 1, and \
-                       only 740 B are left for other topics";
+        let message = "flood takes no records: it has taken 760 B of the last space on /data of \
+                       broker 1, and only 740 B are left for other topics";
         assert_eq!(site.problems(true), [message]);
         site.write("flood", 0, 250);
         assert!(site.is_stopped("flood"));
