@@ -30,7 +30,7 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'Broker one does not answer.'
-              description: 'Prometheus cannot scrape it.'
+              description: 'Prometheus cannot scrape it. `thalweg cluster status` shows the effects, and what to do.'
 
   - name: ThalwegNotReady is silent
     interval: 1m
@@ -261,7 +261,7 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'The disk of /data on one is nearly full.'
-              description: '8% are left before it takes no writes.'
+              description: '8% are left before it takes no writes. `thalweg cluster disks` shows what fills it.'
 
   - name: ThalwegDiskFillsSoon is silent
     interval: 1m
@@ -559,6 +559,49 @@ tests:
               summary: 'Broker one fails requests.'
               description: 'More than one answer in a hundred has an error that is not the client''s own.'
 
+  - name: ThalwegWritesRefused is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="kafka",request="Produce",code="NotLeader"}'
+        values: '0+50x120'
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="kafka",request="Produce",code="BatchTooLarge"}'
+        values: '1x86 500x34'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegWritesRefused
+        exp_alerts: []
+      - eval_time: 98m
+        alertname: ThalwegWritesRefused
+        exp_alerts: []
+
+  - name: ThalwegWritesRefused rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="kafka",request="Produce",code="BatchTooLarge"}'
+        values: '_x60 1+1x60'
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="native",request="produce",code="InvalidRecord"}'
+        values: '0+30x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegWritesRefused
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              code: BatchTooLarge
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one keeps refusing records of producers: BatchTooLarge.'
+              description: 'These records are not stored. `thalweg cluster check` names the topics, a client and the reason.'
+          - exp_labels:
+              severity: ticket
+              code: InvalidRecord
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one keeps refusing records of producers: InvalidRecord.'
+              description: 'These records are not stored. `thalweg cluster check` names the topics, a client and the reason.'
+
   - name: ThalwegConnectionsNearLimit is silent
     interval: 1m
     input_series:
@@ -780,7 +823,7 @@ tests:
               topic: orders
             exp_annotations:
               summary: 'An open transaction holds back the readers of orders.'
-              description: 'Up to 200 records of a partition wait behind it. `thalweg transaction list` names it.'
+              description: 'Up to 200 records of a partition wait behind it. `thalweg transaction list --topic orders` names it. If its producer hangs, restart that producer.'
 
   - name: ThalwegGroupStuck is silent
     interval: 1m
@@ -808,7 +851,7 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'Group mail on one has a reader and does not get on.'
-              description: 'Records have waited for 11m 0s without progress. `thalweg group describe` says where.'
+              description: 'Records have waited for 11m 0s without progress. `thalweg group describe mail` says where.'
 
   - name: ThalwegGroupLagGrows is silent
     interval: 1m
@@ -954,7 +997,7 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'Records were deleted before group mail on one read them.'
-              description: 'The group has missed up to 900 records. `thalweg group describe` names the partitions.'
+              description: 'The group has missed up to 900 records. `thalweg group describe mail` names the partitions.'
 
   - name: ThalwegGroupBeyondEnd is silent
     interval: 1m
@@ -1399,7 +1442,7 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'Queue mail has been paused for four hours.'
-              description: '500 records wait for `thalweg queue resume`. Retention does not wait.'
+              description: '500 records wait for `thalweg queue resume mail`. Retention does not wait.'
 
   - name: ThalwegQueueLocksExpire is silent
     interval: 1m
@@ -1426,7 +1469,7 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'The locks of queue mail keep expiring, so its jobs run again or die.'
-              description: 'Unless its workers crash, lengthen the lock with `thalweg queue alter --lock`, or let them renew their locks.'
+              description: 'Unless its workers crash, lengthen the lock with `thalweg queue alter mail --lock TIME`, or let them renew their locks.'
 
   - name: ThalwegDeadLettersFail is silent
     interval: 1m

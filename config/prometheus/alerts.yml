@@ -10,7 +10,7 @@ groups:
           severity: page
         annotations:
           summary: 'Broker {{ $labels.instance }} does not answer.'
-          description: 'Prometheus cannot scrape it.'
+          description: 'Prometheus cannot scrape it. `thalweg cluster status` shows the effects, and what to do.'
 
       - alert: ThalwegNotReady
         expr: 'thalweg_ready == 0'
@@ -77,7 +77,7 @@ groups:
           severity: ticket
         annotations:
           summary: 'The disk of {{ $labels.directory }} on {{ $labels.instance }} is nearly full.'
-          description: '{{ $value | humanizePercentage }} are left before it takes no writes.'
+          description: '{{ $value | humanizePercentage }} are left before it takes no writes. `thalweg cluster disks` shows what fills it.'
 
       - alert: ThalwegDiskFillsSoon
         expr: 'thalweg_log_directory_full_in_seconds > 0'
@@ -164,6 +164,16 @@ groups:
         annotations:
           summary: 'Broker {{ $labels.instance }} fails requests.'
           description: 'More than one answer in a hundred has an error that is not the client''s own.'
+
+      - alert: ThalwegWritesRefused
+        # A single mistake causes no alert, because it leaves the range before the alert fires.
+        expr: 'sum by (job, instance, code) (increase(thalweg_request_errors_total{request=~"produce|Produce",code=~"BatchTooLarge|InvalidRecord|InvalidTimestamp"}[5m])) > 0'
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Broker {{ $labels.instance }} keeps refusing records of producers: {{ $labels.code }}.'
+          description: 'These records are not stored. `thalweg cluster check` names the topics, a client and the reason.'
 
       - alert: ThalwegConnectionsNearLimit
         expr: 'thalweg_connections / thalweg_connections_max > 0.8'
@@ -402,7 +412,7 @@ groups:
           severity: page
         annotations:
           summary: 'Group {{ $labels.group }} on {{ $labels.instance }} has a reader and does not get on.'
-          description: 'Records have waited for {{ $value | humanizeDuration }} without progress. `thalweg group describe` says where.'
+          description: 'Records have waited for {{ $value | humanizeDuration }} without progress. `thalweg group describe {{ $labels.group }}` says where.'
 
       - alert: ThalwegGroupLagGrows
         # Delayed and locked records of a queue age by design. Limits and pauses have their own alerts.
@@ -432,7 +442,7 @@ groups:
           severity: ticket
         annotations:
           summary: 'Records were deleted before group {{ $labels.group }} on {{ $labels.instance }} read them.'
-          description: 'The group has missed up to {{ $value }} records. `thalweg group describe` names the partitions.'
+          description: 'The group has missed up to {{ $value }} records. `thalweg group describe {{ $labels.group }}` names the partitions.'
 
       - alert: ThalwegGroupBeyondEnd
         expr: 'thalweg_group_beyond_end_partitions > 0'
@@ -482,7 +492,7 @@ groups:
           severity: ticket
         annotations:
           summary: 'The locks of queue {{ $labels.group }} keep expiring, so its jobs run again or die.'
-          description: 'Unless its workers crash, lengthen the lock with `thalweg queue alter --lock`, or let them renew their locks.'
+          description: 'Unless its workers crash, lengthen the lock with `thalweg queue alter {{ $labels.group }} --lock TIME`, or let them renew their locks.'
 
       - alert: ThalwegQueueLimited
         # The range bridges the gap in which the series moves to another coordinator.
@@ -510,7 +520,7 @@ groups:
           severity: ticket
         annotations:
           summary: 'Queue {{ $labels.group }} has been paused for four hours.'
-          description: '{{ $value }} records wait for `thalweg queue resume`. Retention does not wait.'
+          description: '{{ $value }} records wait for `thalweg queue resume {{ $labels.group }}`. Retention does not wait.'
 
       - alert: ThalwegDeadLettersFail
         expr: 'increase(thalweg_queue_dead_letter_failures_total[5m]) > 0'
@@ -528,7 +538,7 @@ groups:
           severity: page
         annotations:
           summary: 'An open transaction holds back the readers of {{ $labels.topic }}.'
-          description: 'Up to {{ $value }} records of a partition wait behind it. `thalweg transaction list` names it.'
+          description: 'Up to {{ $value }} records of a partition wait behind it. `thalweg transaction list --topic {{ $labels.topic }}` names it. If its producer hangs, restart that producer.'
 
       - alert: ThalwegGroupShardNotLoaded
         expr: 'increase(thalweg_group_shard_load_failures_total[5m]) > 0'

@@ -144,7 +144,8 @@ kinds! {
         "writes with acks=all need more replicas: start the missing brokers, and wait until they have caught up";
     /// Partitions have a replica that is not in sync. Only without `--stop`.
     UnderReplicated = "under-replicated", Problem, ["ThalwegUnderReplicated", "ThalwegReplicasFallBehind"],
-        "start the missing brokers; `thalweg cluster status` shows how long their replicas need to catch up";
+        "replicas catch up by themselves while their brokers run; `thalweg cluster status` shows how long they need, and \
+         which brokers to start";
     /// Partitions have fewer complete replicas than their replication factor. Only without
     /// `--stop`.
     MissingReplicas = "missing-replicas", Warning, ["ThalwegBalancerBlocked"],
@@ -173,6 +174,11 @@ kinds! {
     /// Topics have 90 % of the bytes that a limit allows them on a disk.
     SpaceLimitNear = "space-limit-near", Warning, ["ThalwegSpaceLimitNear"],
         "lower the retention of these topics, delete records, or raise the limit with `thalweg cluster set`";
+    /// For a minute or longer, producers have sent batches that are too large or invalid for their
+    /// topics.
+    WritesRefused = "writes-refused", Warning, ["ThalwegWritesRefused"],
+        "change the topic's setting with `thalweg topic alter`, or correct the producer, and send the records again; \
+         this entry ends five minutes after the last refusal";
     /// Topics break a rule of the cluster, and go on working.
     RuleBroken = "rule-broken", Warning, [],
         "change the topics with `thalweg topic alter`, or the rule with `thalweg cluster set`";

@@ -137,8 +137,10 @@ async fn flood_on_three_brokers_stops_no_other_topic() {
     let check = cluster.run(&["cluster", "check"]);
     let said = format!("{}{}", check.stdout, check.stderr);
     assert!(check.code == 1 && said.contains("flood takes no records: it has taken"), "{said}");
-    for command in ["client list --topic flood", "topic alter flood --config retention.bytes=SIZE"]
-    {
+    for command in [
+        "client list --topic flood",
+        "topic alter flood --config retention.bytes=SIZE_OF_EACH_PARTITION",
+    ] {
         assert!(said.contains(&format!("`thalweg {command}`")), "{said}");
     }
     assert!(cluster.run(&["client", "list", "--topic", "flood"]).good().stdout.contains("flood"));

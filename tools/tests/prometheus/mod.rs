@@ -7,6 +7,7 @@
 //!
 //! `scripts/debian-package.sh` provides Prometheus.
 
+mod commands;
 mod documents;
 mod group;
 mod problems;

@@ -61,7 +61,7 @@ pub(super) fn stopped_topics(image: &Image, shows: impl Fn(&str) -> bool) -> Vec
 fn flood_remedy(topic: &str) -> String {
     format!(
         "`thalweg client list --topic {topic}` names its producers; limit it with `thalweg topic alter {topic} \
-         --config retention.bytes=SIZE`, which counts for each partition, or end the flood and free space"
+         --config retention.bytes=SIZE_OF_EACH_PARTITION`, or end the flood and free space"
     )
 }
 

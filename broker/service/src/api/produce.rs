@@ -514,6 +514,7 @@ impl Appending {
     }
 
     fn refuse(&mut self, topic_partition: TopicPartition, failure: Failure) {
+        self.meter.refused(topic_partition, &failure);
         self.slots.push(topic_partition, BatchSlot::Settled(Err(failure)));
     }
 

@@ -1,5 +1,5 @@
 //! One client, and the handles through which its connections count. Counting takes only the lock of
-//! that client.
+//! that client, unless a batch is refused.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -10,11 +10,13 @@ use std::time::Duration;
 use thalweg_auth::FormerPasswordFlag;
 use thalweg_metrics::UserMetrics;
 use thalweg_partition::{AppendAttempt, PartitionError};
-use thalweg_protocol::TopicId;
+use thalweg_protocol::{TopicId, TopicPartition};
 use thalweg_runtime::{Clock, Monotonic};
 use thalweg_safeguards::MutexExt;
 
+use super::refused::{REFUSAL_CODES, RefusedBatch, RefusedWrites};
 use super::usage::UsageCounters;
+use crate::api::Failure;
 
 /// The most entries for topics, in all clients together.
 pub(super) const TOPIC_ENTRIES_MAX: usize = 200_000;
@@ -63,6 +65,7 @@ pub(super) struct Metering {
     pub(super) clock: Arc<dyn Clock>,
     /// The entries for topics in all clients. Each sweep of the table counts them again.
     pub(super) topic_entries: AtomicUsize,
+    pub(super) refused_writes: Mutex<RefusedWrites>,
 }
 
 impl Metering {
@@ -189,6 +192,19 @@ impl ClientMeter {
         if let Ok(AppendAttempt::Accepted(accepted)) = attempt {
             self.wrote(topic, accepted.written_bytes);
         }
+    }
+
+    /// Notes a batch that has failed, if its topic would refuse it again.
+    pub(in crate::api) fn refused(&self, topic_partition: TopicPartition, failure: &Failure) {
+        let is_final = REFUSAL_CODES.contains(&failure.code);
+        let Some(client) = self.0.as_ref().filter(|_| is_final) else { return };
+        let batch = RefusedBatch {
+            topic_partition,
+            client_id: client.name.client_id.clone(),
+            message: failure.message.clone(),
+            at: client.metering.clock.now(),
+        };
+        client.metering.refused_writes.locked().add(batch);
     }
 
     pub(in crate::api) fn wrote(&self, topic: TopicId, bytes: u64) {

@@ -9,10 +9,12 @@
 
 mod list;
 mod meter;
+mod refused;
 mod table;
 #[cfg(test)]
 mod tests;
 mod usage;
 
 pub use meter::{ClientMeter, ClientName, ListedConnection};
+pub(super) use refused::{LastingRefusals, RefusedBatch};
 pub use table::ClientTable;

@@ -13,6 +13,7 @@ use thalweg_runtime::{Clock, Monotonic};
 use thalweg_safeguards::MutexExt;
 
 use super::meter::{ClientName, ListedConnection, MeteredClient, Metering, TOPIC_ENTRIES_MAX};
+use super::refused::LastingRefusals;
 
 /// The time for which a closed client, or a client's unused topic, is remembered.
 pub(super) const KEPT: Duration = Duration::from_hours(1);
@@ -49,7 +50,11 @@ struct ClosedClient {
 
 impl ClientTable {
     pub fn new(users: Arc<UserSeries>, clock: Arc<dyn Clock>) -> Self {
-        let metering = Arc::new(Metering { clock, topic_entries: AtomicUsize::new(0) });
+        let metering = Arc::new(Metering {
+            clock,
+            topic_entries: AtomicUsize::new(0),
+            refused_writes: Mutex::default(),
+        });
         Self { state: Mutex::default(), users, metering }
     }
 
@@ -71,6 +76,11 @@ impl ClientTable {
         if client_state.connections() == 0 && client_state.usage.connects.total() == 0 {
             state.clients.remove(&client.name);
         }
+    }
+
+    pub(in crate::api) fn lasting_refusals(&self) -> Option<LastingRefusals> {
+        let now = self.metering.clock.now();
+        self.metering.refused_writes.locked().lasting(now)
     }
 
     pub(super) fn clients(&self) -> Vec<Arc<MeteredClient>> {

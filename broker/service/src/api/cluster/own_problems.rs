@@ -16,6 +16,7 @@ use thalweg_safeguards::MutexExt;
 use thalweg_storage::LastStop;
 
 use crate::api::Services;
+use crate::api::clients::{LastingRefusals, RefusedBatch};
 use crate::api::registry::is_led_here;
 use crate::replication::{leaders_without_log, lost_replicas, measure_footprints, usable_bytes};
 use crate::tiering::{Losses, led_partitions};
@@ -41,6 +42,7 @@ pub fn own_problems(services: &Services) -> Vec<OwnProblem> {
     problems.extend(damaged_journals(&image, table));
     problems.extend(registry(services, &image));
     problems.extend(compaction(services));
+    problems.extend(refused_writes(services, &image));
     problems.extend(store(services, &image));
     problems.extend(tiered_losses(services, &image));
     problems.extend(services.auth.reloader.failure().map(|reason| {
@@ -126,6 +128,19 @@ fn near_limits(me: BrokerId, directory: &Directory) -> Option<OwnProblem> {
     let summary = format!("topics will soon be stopped by a limit on {path} of broker {me}");
     (!limits.is_empty())
         .then(|| OwnProblem::new(ProblemKind::SpaceLimitNear, summary, &limits.join(", ")))
+}
+
+fn refused_writes(services: &Services, image: &Image) -> Option<OwnProblem> {
+    let LastingRefusals { partitions, latest } = services.client_table.lasting_refusals()?;
+    let RefusedBatch { topic_partition, client_id, message, at } = latest;
+    // The name of the topic hides the whole detail from users who may not see that topic.
+    let topic = &image.topic(topic_partition.topic)?.name;
+    let seconds = services.clock.now().since(at).as_secs();
+    let client_id = client_id.escape_debug();
+    let detail =
+        format!("{seconds} s ago, {topic} answered the client \"{client_id}\" with: {message}");
+    let summary = format!("broker {} keeps refusing records of producers", services.table.me());
+    Some(OwnProblem::new(ProblemKind::WritesRefused, summary, &detail).with_partitions(partitions))
 }
 
 fn offline_replicas(image: &Image, table: &PartitionTable) -> Option<OwnProblem> {

@@ -189,3 +189,26 @@ fn user_who_may_not_see_a_mirror_is_not_told_healthy() {
     assert!(checked.contains("cannot check 1 mirror that you may not see"), "{checked}");
     assert!(!checked.contains("healthy") && !checked.contains("copy"), "{checked}");
 }
+
+#[test]
+#[ignore = "slow: sends refused records for a minute"]
+fn lasting_refusals_of_records_are_listed() {
+    let (_folder, broker, _) = started();
+    line(&broker, "topic alter events --config max.message.bytes=200").good();
+    line(&broker, "topic create prices --partitions 1 -c cleanup.policy=compact").good();
+    let large = "x".repeat(500);
+    let publish = |topic: &str| broker.run_with(&["produce", topic], large.as_bytes());
+    until_blocking("the refusals have lasted", || {
+        publish("prices").failed(1, &["no key"]);
+        publish("events").failed(1, &["max.message.bytes"]);
+        line(&broker, "cluster check").good().stdout.contains("keeps refusing")
+    });
+
+    let entry = shown_everywhere(&broker, "warnings", "writes-refused");
+    let message = entry["message"].as_str().unwrap();
+    for fact in ["events:0", "prices:0", "\"thalweg-cli\"", "at most 200", "max.message.bytes"] {
+        assert!(message.contains(fact), "{message}");
+    }
+    line(&broker, "topic alter events --reset max.message.bytes").good();
+    publish("events").good();
+}
