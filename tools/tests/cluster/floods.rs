@@ -108,7 +108,7 @@ async fn flood_on_a_single_broker_stops_no_other_topic() {
     let mut broker = start();
     flood_until_stopped(&client_of(&broker), 1).await.abort();
     broker.metrics_until("the stop counts", |now| now.sum("thalweg_space_stops", "") > 0.5);
-    broker.log_until("a disk stops new records of flood: it has grown");
+    broker.log_until("a disk stops new records of flood: it has taken");
 
     broker.kill();
     let broker = start();
