@@ -592,7 +592,7 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'Broker one keeps refusing records of producers: BatchTooLarge.'
-              description: 'These records are not stored. `thalweg cluster check` names the topics, a client and the reason.'
+              description: 'These records are not stored, unless their producer splits a batch that is too large. `thalweg cluster check` names the topics, a client and the reason.'
           - exp_labels:
               severity: ticket
               code: InvalidRecord
@@ -600,7 +600,7 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'Broker one keeps refusing records of producers: InvalidRecord.'
-              description: 'These records are not stored. `thalweg cluster check` names the topics, a client and the reason.'
+              description: 'These records are not stored, unless their producer splits a batch that is too large. `thalweg cluster check` names the topics, a client and the reason.'
 
   - name: ThalwegConnectionsNearLimit is silent
     interval: 1m

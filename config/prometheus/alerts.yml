@@ -173,7 +173,7 @@ groups:
           severity: ticket
         annotations:
           summary: 'Broker {{ $labels.instance }} keeps refusing records of producers: {{ $labels.code }}.'
-          description: 'These records are not stored. `thalweg cluster check` names the topics, a client and the reason.'
+          description: 'These records are not stored, unless their producer splits a batch that is too large. `thalweg cluster check` names the topics, a client and the reason.'
 
       - alert: ThalwegConnectionsNearLimit
         expr: 'thalweg_connections / thalweg_connections_max > 0.8'

@@ -177,8 +177,9 @@ kinds! {
     /// For a minute or longer, producers have sent batches that are too large or invalid for their
     /// topics.
     WritesRefused = "writes-refused", Warning, ["ThalwegWritesRefused"],
-        "change the topic's setting with `thalweg topic alter`, or correct the producer, and send the records again; \
-         this entry ends five minutes after the last refusal";
+        "change the topic's setting with `thalweg topic alter`, or correct the producer; some producers split a \
+         large batch and succeed, so send only the records again that have failed in the producer; this entry \
+         ends five minutes after the last refusal";
     /// Topics break a rule of the cluster, and go on working.
     RuleBroken = "rule-broken", Warning, [],
         "change the topics with `thalweg topic alter`, or the rule with `thalweg cluster set`";

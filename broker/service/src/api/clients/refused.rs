@@ -1,6 +1,6 @@
 //! Notices that producers keep sending batches which their topics refuse. No retry helps such a
-//! batch, and many producers only log the error, so its records go missing unnoticed. Pure: the
-//! caller passes the time in.
+//! batch. Some producers split it, but many only log the error, so its records go missing
+//! unnoticed. Pure: the caller passes the time in.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
