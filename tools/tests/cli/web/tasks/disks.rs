@@ -43,7 +43,9 @@ fn every_view_lists_the_topics_of_a_disk() {
     let list = line(&broker, "cluster disks --output json").good().json();
     let mut listed = names(&list);
     assert!(listed.contains(&"internal __consumer_offsets".to_owned()), "{listed:?}");
-    listed.retain(|name| !name.starts_with("internal") && !name.starts_with("journal"));
+    // Only some file systems reserve blocks.
+    let overhead = ["internal", "journal", "reserved"];
+    listed.retain(|name| !overhead.iter().any(|kind| name.starts_with(kind)));
     assert_eq!(listed, ["topic events", "topic wide", "trash old", "other -"]);
     let disk = &list["disks"][0];
     let used = disk["total_bytes"].as_u64().unwrap() - disk["free_bytes"].as_u64().unwrap();
