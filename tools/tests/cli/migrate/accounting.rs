@@ -25,7 +25,8 @@ fn topic_without_a_mirror_is_named_by_every_command() {
     check_fields("migrate status", &reported);
     assert!(run(&pair.target, "cluster check").stdout.contains("topic invoices is not copied"));
     let list = run(&pair.target, "topic list").good().stdout;
-    let marked: Vec<_> = list.lines().filter(|line| line.ends_with("mirror")).collect();
+    let is_marked = |line: &&str| line.split_whitespace().nth(4) == Some("mirror");
+    let marked: Vec<_> = list.lines().filter(is_marked).collect();
     assert!(marked.len() == 1 && marked[0].starts_with("orders"), "{list}");
     pair.migrate("verify").failed(1, &["topic invoices is not copied"]);
     let refused = pair.migrate("promote --all --yes --output json");
