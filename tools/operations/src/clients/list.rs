@@ -118,8 +118,8 @@ impl ClientOrder {
     fn key(self, client: &ListedClient) -> (u64, u64) {
         let ListedClient { recent, total, .. } = client;
         match self {
-            // Whoever watches the console causes these requests, which would outrank quiet
-            // applications.
+            // The console causes these requests while somebody watches, and they would outrank
+            // quiet applications.
             Self::Load
                 if client.client_id == HTTP_CLIENT_ID
                     && recent.written_bytes == 0
