@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 
 use thalweg_cluster::{DiskUsage, Image, OwnProblem};
-use thalweg_config::DISK_FULL_PERCENT;
 use thalweg_partition::{Directory, Partition, PartitionTable};
 use thalweg_problems::{ProblemKind, Readiness};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
@@ -84,7 +83,7 @@ fn low_disk(table: &PartitionTable, directory: &Directory) -> Option<OwnProblem>
         log_bytes: replicas.iter().map(|replica| replica.reader().bytes_on_disk()).sum(),
         free_bytes: dir.bytes_left(),
     };
-    usage.is_exceeded_by(usage.log_bytes, DISK_FULL_PERCENT).then(|| {
+    usage.is_overfull().then(|| {
         let path = dir.path().display();
         let summary = format!("the disk of {path} on broker {} is nearly full", table.me());
         let left = thalweg_units::readable_size(usage.free_bytes);
