@@ -1,5 +1,7 @@
 //! Progress for people: a progress bar, and a message when delivery stalls.
 
+use std::convert::Infallible;
+use std::future::pending;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -8,7 +10,7 @@ use thalweg_client::{Producer, ProducerStats};
 use thalweg_command::stderr;
 use thalweg_operations::clock::Started;
 use thalweg_operations::values;
-use tokio::time::{Interval, MissedTickBehavior, interval};
+use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
 
 use super::piece::LinePosition;
 use super::timeout::Reminder;
@@ -128,6 +130,16 @@ impl ProduceProgress {
     /// Writes a line to standard error, above the bar.
     pub(super) fn note(&self, text: &str) {
         self.bar.suspend(|| stderr::note(text));
+    }
+
+    /// A future that writes a line once it has been awaited for a while, and never ends.
+    pub(super) fn late_note(&self, text: &'static str) -> impl Future<Output = Infallible> + use<> {
+        let bar = self.bar.clone();
+        async move {
+            sleep(NOTICE_AFTER).await;
+            bar.suspend(|| stderr::note(text));
+            pending().await
+        }
     }
 
     /// Removes the progress bar.

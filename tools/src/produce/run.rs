@@ -21,6 +21,9 @@ use super::sink::Sink;
 use super::suggestion::Suggestion;
 use super::summary::ProduceCounts;
 
+const STOPPING: &str = "stopping once the lines that were read are delivered; another Ctrl-C or \
+    SIGTERM ends at once, and may lose those lines";
+
 /// A record that was sent, and its line.
 struct Sent {
     position: LinePosition,
@@ -61,6 +64,7 @@ impl<'a, S: Sink> Run<'a, S> {
     /// the second ends the run at once. In a transaction, the first signal ends the run.
     pub(super) async fn all(&mut self, mut signals: EndSignals) -> Result<(), Failure> {
         let stopper = self.input.stopper();
+        let stopping = self.progress.late_note(STOPPING);
         let mut publishing = pin!(self.publish());
         let signal = tokio::select! {
             result = &mut publishing => {
@@ -91,6 +95,7 @@ impl<'a, S: Sink> Run<'a, S> {
             signal = signals.next() => Err(Failure::failed(format!(
                 "ended at once by another {signal}; lines that are not acknowledged may be stored or not"
             ))),
+            never = stopping => match never {},
         }
     }
 

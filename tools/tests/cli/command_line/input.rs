@@ -292,6 +292,29 @@ fn second_signal_ends_command_without_broker() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn stop_that_waits_for_a_broker_says_how_to_end_at_once() {
+    let (folder, mut broker) = broker();
+    broker.run(&["topic", "create", "events"]).good();
+    let errors = folder.path().join("errors");
+    let mut command = broker.command(&["produce", "events"]);
+    command.stdin(Stdio::piped()).stderr(std::fs::File::create(&errors).unwrap());
+    let mut produce = command.spawn().unwrap();
+    let mut stdin = produce.stdin.take().unwrap();
+    stdin.write_all(b"line\n").unwrap();
+    until_read(&stdin);
+    broker.kill();
+    stdin.write_all(b"line\n").unwrap();
+    until_read(&stdin);
+    kill_process(Pid::from_child(&produce), Signal::TERM).unwrap();
+    until_blocking("the command explains its wait", || {
+        std::fs::read_to_string(&errors).unwrap().contains("another Ctrl-C or SIGTERM ends at once")
+    });
+    kill_process(Pid::from_child(&produce), Signal::TERM).unwrap();
+    assert_eq!(wait(&mut produce).code(), Some(1));
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn given_timeout_does_not_limit_the_delivery() {
     let (_folder, mut broker) = broker();
     broker.run(&["topic", "create", "events"]).good();
