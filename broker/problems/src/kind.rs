@@ -185,8 +185,8 @@ kinds! {
         "change the topics with `thalweg topic alter`, or the rule with `thalweg cluster set`";
     /// A topic in the trash has a newer namesake, which lacks its records and settings.
     TopicCreatedAgain = "topic-created-again", Warning, [],
-        "`thalweg trash restore TOPIC --merge` joins both topics; if the deletion was intended, \
-         `thalweg trash purge TOPIC` ends this entry";
+        "if the deletion was a mistake, `thalweg trash restore TOPIC --merge` joins both topics; if it was \
+         intended, as in a reset of Kafka Streams, `thalweg trash purge TOPIC` ends this entry";
 
     // replicas
     /// The disk, folder or log of replicas is missing or unusable.

@@ -78,7 +78,7 @@ impl UpgradeArgs {
         } else if former < version {
             format!("could raise the metadata version from {former} to {version}")
         } else {
-            format!("the metadata version is {version} already, the highest that the brokers support")
+            format!("the metadata version is {version} already, the highest that all brokers support")
         })?)
     }
 }

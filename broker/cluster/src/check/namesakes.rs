@@ -56,7 +56,7 @@ fn warning(
     );
     let topic = if names.len() == 1 { *first } else { "TOPIC" };
     let remedy = format!(
-        "`thalweg trash restore {topic} {option}` {effect}; if the deletion was intended, `thalweg trash purge {topic}` ends this warning"
+        "if the deletion was a mistake, `thalweg trash restore {topic} {option}` {effect}; if it was intended, as in a reset of Kafka Streams, `thalweg trash purge {topic}` ends this warning"
     );
     let problem = Problem::new(ProblemKind::TopicCreatedAgain, message).with_remedy(remedy);
     Some(problem.with_topics(names.iter().map(ToString::to_string)))
