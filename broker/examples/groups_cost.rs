@@ -121,7 +121,6 @@ impl Bench {
             has_queues: true,
             has_maintenance: true,
             uncertainty_ms: Some(0),
-            downtime: None,
             save_bytes_elsewhere: 0,
         };
         let round = self.state.round(requests, &context);

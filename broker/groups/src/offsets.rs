@@ -301,7 +301,7 @@ pub(crate) fn delete_offsets(
 
 /// Deletes the offsets that nobody has used for longer than the retention time: those of groups
 /// without members, and those of former topics. Nobody can use the offsets of a topic in the
-/// trash, so they stay, and the broker's last downtime does not count either. Returns the groups
+/// trash, so they stay, and a single broker's long stops do not count either. Returns the groups
 /// that have lost offsets.
 pub(crate) fn expire_offsets(
     groups: &mut Groups,
@@ -311,11 +311,8 @@ pub(crate) fn expire_offsets(
     let mut expired = Vec::new();
     for (name, group) in groups.table.iter().filter(|(_, group)| !group.is_queue()) {
         let kept = groups.options.retention_of(name);
-        let kept_ms = i64::try_from(kept.as_millis()).unwrap_or(i64::MAX);
-        let is_old = |time: TimestampMs| {
-            let down_ms = context.downtime.map_or(0, |downtime| downtime.after(time));
-            expiry_time.since(time).saturating_sub(down_ms) > kept_ms
-        };
+        let kept_since = groups.options.long_stops.running_time_before(expiry_time, kept);
+        let is_old = |time: TimestampMs| time < kept_since;
         let mut has_pending = groups.pending_offsets.count(name) > 0;
         if planted(Defect::ExpireWithPendingOffsets) {
             has_pending = false;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use thalweg_config::GroupsConfig;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
-use thalweg_runtime::{Downtime, Monotonic};
+use thalweg_runtime::{LongStops, Monotonic};
 use thalweg_units::Millis;
 
 use crate::shares::OtherShards;
@@ -42,6 +42,8 @@ pub struct GroupOptions {
     /// Retention times of single groups. A name that ends in `*` is a prefix. The first match
     /// applies.
     pub offsets_retention_overrides: Vec<(String, Duration)>,
+    /// These times do not count for the retention, because no group could use its offsets.
+    pub long_stops: LongStops,
 }
 
 impl Default for GroupOptions {
@@ -73,6 +75,7 @@ impl GroupOptions {
             offsets_retention_overrides: own
                 .map(|own| (own.group.clone(), own.time.duration()))
                 .collect(),
+            long_stops: LongStops::default(),
         }
     }
 
@@ -199,8 +202,6 @@ pub struct GroupContext<'a> {
     pub wall: TimestampMs,
     /// How far `wall` may be ahead of the true time; `None` if that is unknown.
     pub uncertainty_ms: Option<i64>,
-    /// The broker's last long stop, in which no group could use its offsets.
-    pub downtime: Option<Downtime>,
     pub topics: &'a dyn ClusterTopics,
     /// The number of groups in other shards of this broker.
     pub groups_elsewhere: usize,

@@ -12,6 +12,8 @@ use rustix::time::clock_gettime;
 use thalweg_protocol::TimestampMs;
 use thalweg_safeguards::{MutexExt, staged};
 
+use crate::long_stops::LongStops;
+
 use crate::system::BOOT_CLOCK;
 
 /// A monotonic time, counted from a start that differs between processes.
@@ -91,23 +93,9 @@ pub trait Clock: Debug + Send + Sync + 'static {
         Some(self.wall())
     }
 
-    /// The long stop that has preceded this start of a single broker, if there was one.
-    fn downtime(&self) -> Option<Downtime> {
-        None
-    }
-}
-
-/// A time in which the only broker did not run, so that no client could use it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Downtime {
-    pub stopped: TimestampMs,
-    pub started: TimestampMs,
-}
-
-impl Downtime {
-    /// The milliseconds of the downtime that lie after `time`.
-    pub fn after(self, time: TimestampMs) -> i64 {
-        self.started.since(self.stopped.max(time)).max(0)
+    /// The long stops before this start of a single broker. Empty in a cluster.
+    fn long_stops(&self) -> LongStops {
+        LongStops::default()
     }
 }
 

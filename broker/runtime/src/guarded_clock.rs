@@ -8,10 +8,11 @@ use thalweg_protocol::TimestampMs;
 use thalweg_safeguards::MutexExt;
 use thalweg_safeguards::defects::{Defect, planted};
 
-use crate::clock::{Clock, Downtime, Monotonic};
+use crate::clock::{Clock, Monotonic};
 use crate::clock_trust::{
     ClockDistrust, ClockSample, ClockTrust, PeerTimes, Stamping, StoredClock,
 };
+use crate::long_stops::LongStops;
 
 /// A thread that was stopped for longer between its readings of the two clocks reads them again.
 const SAMPLE_MAX: Duration = Duration::from_millis(100);
@@ -26,7 +27,7 @@ pub struct GuardedClock {
     /// A copy of the state's [`Stamping`], so that appends take no lock.
     reference_ms: AtomicI64,
     is_outvoted: AtomicBool,
-    downtime: OnceLock<Downtime>,
+    long_stops: OnceLock<LongStops>,
 }
 
 impl GuardedClock {
@@ -38,13 +39,13 @@ impl GuardedClock {
             trust: Mutex::new(trust),
             reference_ms: AtomicI64::new(reference_ms),
             is_outvoted: AtomicBool::new(is_outvoted),
-            downtime: OnceLock::new(),
+            long_stops: OnceLock::new(),
         }
     }
 
-    /// Remembers the [downtime](Clock::downtime) before this start. Only the first call counts.
-    pub fn note_downtime(&self, downtime: Downtime) {
-        self.downtime.get_or_init(|| downtime);
+    /// Remembers the [long stops](Clock::long_stops). Only the first call counts.
+    pub fn note_long_stops(&self, stops: LongStops) {
+        self.long_stops.get_or_init(|| stops);
     }
 
     /// Why the wall clock may be wrong at this moment.
@@ -113,8 +114,8 @@ impl Clock for GuardedClock {
         Stamping { reference_ms, is_outvoted }.stamp(ClockSample { now, wall })
     }
 
-    fn downtime(&self) -> Option<Downtime> {
-        self.downtime.get().copied()
+    fn long_stops(&self) -> LongStops {
+        self.long_stops.get().cloned().unwrap_or_default()
     }
 
     fn expiry_time(&self) -> Option<TimestampMs> {

@@ -15,6 +15,7 @@ mod guarded_clock;
 mod load;
 pub mod log_levels;
 pub mod log_rate_limiter;
+mod long_stops;
 pub mod metrics;
 mod operations;
 mod outage;
@@ -27,7 +28,7 @@ mod tasks;
 pub mod transport;
 
 pub use blocking::{block_here, run_blocking, run_blocking_unboxed};
-pub use clock::{Clock, Downtime, ManualClock, Monotonic, SystemClock};
+pub use clock::{Clock, ManualClock, Monotonic, SystemClock};
 pub use clock_trust::{
     CLOCK_DIFFERENCE_MAX, ClockDistrust, PeerTime, PeerTimes, StoredClock, StoredStep,
 };
@@ -35,6 +36,7 @@ pub use future_set::FutureSet;
 pub use governor::{BackgroundWork, Governor, WorkSample, scale_by_time};
 pub use guarded_clock::GuardedClock;
 pub use load::LoadMeter;
+pub use long_stops::{LongStop, LongStops};
 pub use operations::{Operations, RunningOperation};
 pub use outage::Outage;
 pub use parallel::parallel_for_each;

@@ -7,6 +7,7 @@
 //! other clock is *trusted*.
 
 mod file;
+mod long_stops_file;
 mod schedule;
 
 use std::mem::discriminant;
@@ -19,7 +20,7 @@ use thalweg_metrics::HealthMetrics;
 use thalweg_problems::{ProblemKind, Readiness};
 use thalweg_protocol::{BrokerId, TimestampMs};
 use thalweg_runtime::{
-    CLOCK_DIFFERENCE_MAX, Clock, ClockDistrust, Downtime, GuardedClock, Monotonic, PeerTime,
+    CLOCK_DIFFERENCE_MAX, Clock, ClockDistrust, GuardedClock, LongStop, Monotonic, PeerTime,
     PeerTimes, run_blocking,
 };
 use thalweg_safeguards::MutexExt;
@@ -45,9 +46,6 @@ const CONTROLLER_TIME_KEPT: Duration = Duration::from_secs(15);
 
 /// The pause after a failed write of the state.
 const STORE_AGAIN: Duration = Duration::from_mins(1);
-
-/// The shortest downtime that a single broker logs in hours, and that groups' offsets outlast.
-const LONG_STOP_MINUTES: i64 = 60;
 
 /// A larger difference fails the check of the cluster: the operator has to look at the clock before
 /// a jump is adopted.
@@ -136,18 +134,21 @@ impl ClockWatch {
 
     /// Asks the other brokers for their time at the start, before the state is saved again. Takes
     /// at most a second.
-    pub(super) async fn compare(&self) {
-        let clock = &self.options.clock;
+    pub(super) async fn compare(&self) -> PeerTimes {
         let times = self.read(|_| true).await;
-        clock.compared(&times);
-        if times.is_alone
-            && let Some(now) = clock.expiry_time()
+        self.options.clock.compared(&times);
+        times
+    }
+
+    /// Notes how long a single broker was stopped, before the state is saved again. Blocks on the
+    /// disk.
+    pub(super) fn note_restart(&self) {
+        let ClockWatchOptions { clock, dir, .. } = &self.options;
+        if let Some(now) = clock.expiry_time()
             && let Some(stored) = self.file.stored()
         {
             log_long_stop(stored.reference, now);
-            if now.since(stored.reference) / 60_000 >= LONG_STOP_MINUTES {
-                clock.note_downtime(Downtime { stopped: stored.reference, started: now });
-            }
+            clock.note_long_stops(long_stops_file::add_restart(dir, stored.reference, now));
         }
     }
 
@@ -251,7 +252,7 @@ impl ClockWatch {
 /// stops are usual, so this is no warning.
 fn log_long_stop(stopped: TimestampMs, started: TimestampMs) {
     let minutes = started.since(stopped) / 60_000;
-    if minutes >= LONG_STOP_MINUTES {
+    if LongStop::between(stopped, started).is_some() {
         tracing::info!(
             "the clock has advanced by {} h since this broker last ran; that time counts for \
              retention",

@@ -69,7 +69,8 @@ async fn check_warns_before_a_disk_refuses_records() {
     until("the warning ends", || !check(&broker).contains("\"disk-")).await;
 }
 
-/// Of two groups from before the holiday, only the group with a short retention expires.
+/// Of two groups from before the holiday, only the group with a short retention expires. The broker
+/// is also off in the night after the holiday.
 #[test]
 #[ignore = "slow: runs real processes"]
 fn offsets_outlast_a_holiday_and_their_expiry_is_logged() {
@@ -89,6 +90,9 @@ fn offsets_outlast_a_holiday_and_their_expiry_is_logged() {
     assert_eq!(broker.stop(), 0);
 
     shim.shift_clock(9 * 24 * 3600);
+    assert_eq!(Broker::start_set(&data, &[], &variables).stop(), 0);
+
+    shim.shift_clock(10 * 24 * 3600);
     let settings =
         ["groups.offsets_retention_overrides=brief=1ms", "groups.cleanup_interval_ms=50ms"];
     let broker = Broker::start_set(&data, &settings, &variables);

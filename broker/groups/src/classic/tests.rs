@@ -57,7 +57,6 @@ const CONTEXT: GroupContext<'static> = GroupContext {
     now: Monotonic::ZERO,
     wall: TimestampMs::NONE,
     uncertainty_ms: None,
-    downtime: None,
     topics: &NoTopics,
     groups_elsewhere: 0,
     members_elsewhere: 0,

@@ -149,7 +149,6 @@ impl Metadata {
             has_queues: true,
             has_maintenance: true,
             uncertainty_ms: Some(0),
-            downtime: None,
         }
     }
 }

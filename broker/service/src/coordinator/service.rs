@@ -111,6 +111,7 @@ impl Coordinator {
             LagLookup::new(table, options.cache.clone(), metadata, options.leaders, clock, data);
         let (markers, released) = mpsc::channel(RELEASED_MAX);
         let mut groups = GroupOptions::of(&config.groups);
+        groups.long_stops = options.clock.long_stops();
         let memory_share =
             config.memory_limit.and_then(|limit| usize::try_from(limit.bytes() / 16).ok());
         groups.save_bytes_max = groups.save_bytes_max.min(memory_share.unwrap_or(usize::MAX));

@@ -78,7 +78,6 @@ impl ShardOptions {
             now: self.clock.now(),
             wall,
             uncertainty_ms: expiry_time.map(|time| wall.since(time)),
-            downtime: self.clock.downtime(),
             topics,
             groups_elsewhere: elsewhere.groups,
             members_elsewhere: elsewhere.members,

@@ -436,7 +436,10 @@ impl BrokerParts {
             readiness: listening.readiness.clone(),
             metrics: Arc::clone(&listening.metrics.health),
         }));
-        listening.control.block_on(watch.compare());
+        let times = listening.control.block_on(watch.compare());
+        if times.is_alone {
+            watch.note_restart();
+        }
         watch.save();
         self.spawn("clock", Arc::clone(&watch).run());
         watch

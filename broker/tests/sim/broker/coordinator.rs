@@ -63,7 +63,6 @@ impl Surroundings {
             now: self.now,
             wall: self.wall,
             uncertainty_ms: self.expiry_time.map(|time| self.wall.since(time)),
-            downtime: None,
             topics: &self.topics,
             groups_elsewhere: 0,
             members_elsewhere: 0,

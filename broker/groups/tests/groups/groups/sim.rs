@@ -468,7 +468,6 @@ pub fn with_context<T>(
         has_queues: true,
         has_maintenance: true,
         uncertainty_ms: Some(0),
-        downtime: None,
         save_bytes_elsewhere: 0,
     })
 }

@@ -54,7 +54,6 @@ pub fn context(now: u64) -> GroupContext<'static> {
         has_queues: true,
         has_maintenance: true,
         uncertainty_ms: Some(0),
-        downtime: None,
         save_bytes_elsewhere: 0,
     }
 }
