@@ -41,7 +41,7 @@ impl LongStops {
         Self(stops)
     }
 
-    /// The time from which the broker has run for `running` until `now`.
+    /// Goes back from `now` by `running`, and skips the stops.
     pub fn running_time_before(&self, now: TimestampMs, running: Duration) -> TimestampMs {
         let mut time = now.plus(-i64::try_from(running.as_millis()).unwrap_or(i64::MAX));
         for stop in self.0.iter().rev() {
@@ -89,8 +89,9 @@ mod tests {
         assert_eq!(restarts(&[(8, 200), (8, 201)]), restarts(&[(8, 201)]));
     }
 
+    /// The clock was ten years ahead at the start, and is corrected while the broker runs.
     #[test]
-    fn start_with_a_clock_that_is_ahead_does_not_end_the_expiry_for_years() {
+    fn wrong_clock_delays_expiry_until_the_next_restart() {
         let wrong = restarts(&[(8, 90_000)]);
         assert_eq!(wrong.running_time_before(hour(30), Duration::from_hours(2)), hour(6));
         assert_eq!(wrong.after_restart(hour(30), hour(30)), restarts(&[(8, 30)]));

@@ -144,12 +144,10 @@ impl ClockWatch {
     /// disk.
     pub(super) fn note_restart(&self) {
         let ClockWatchOptions { clock, dir, .. } = &self.options;
-        if let Some(now) = clock.expiry_time()
-            && let Some(stored) = self.file.stored()
-        {
-            log_long_stop(stored.reference, now);
-            clock.note_long_stops(long_stops_file::add_restart(dir, stored.reference, now));
-        }
+        let Some(now) = clock.expiry_time() else { return };
+        let stopped = self.file.stored().map_or(now, |stored| stored.reference);
+        log_long_stop(stopped, now);
+        clock.note_long_stops(long_stops_file::add_restart(dir, stopped, now));
     }
 
     /// Asks all brokers, unless the clock is trusted, the schedule allows a shortcut, and the
@@ -255,7 +253,7 @@ fn log_long_stop(stopped: TimestampMs, started: TimestampMs) {
     if LongStop::between(stopped, started).is_some() {
         tracing::info!(
             "the clock has advanced by {} h since this broker last ran; that time counts for \
-             retention",
+             the retention of records",
             minutes / 60
         );
     } else if minutes > 0 {

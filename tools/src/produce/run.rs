@@ -22,7 +22,7 @@ use super::suggestion::Suggestion;
 use super::summary::ProduceCounts;
 
 const STOPPING: &str = "stopping once the lines that were read are delivered; another Ctrl-C or \
-    SIGTERM ends at once, and may lose those lines";
+    SIGTERM ends the command at once, and may lose those lines";
 
 /// A record that was sent, and its line.
 struct Sent {

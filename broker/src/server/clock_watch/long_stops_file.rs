@@ -13,7 +13,7 @@ const FORMAT: CheckpointFormat =
 pub(super) fn add_restart(dir: &LogDir, stopped: TimestampMs, started: TimestampMs) -> LongStops {
     let path = dir.path().join(FILE);
     let found = checkpoint::read(&**dir.fs(), &path, &FORMAT).unwrap_or_else(|error| {
-        tracing::warn!(%error, "earlier stops of this broker count for the expiry of offsets");
+        tracing::warn!(%error, "the list of long stops cannot be read, so offsets may expire earlier");
         None
     });
     let earlier = found.map(|found| decode(&found.content)).unwrap_or_default();
@@ -21,7 +21,7 @@ pub(super) fn add_restart(dir: &LogDir, stopped: TimestampMs, started: Timestamp
     if stops != earlier
         && let Err(error) = dir.write_checkpoint(&path, &FORMAT, &encode(&stops))
     {
-        tracing::warn!(%error, "after the next restart, this stop counts for the expiry of offsets");
+        tracing::warn!(%error, "the list of long stops is not stored, so offsets may expire earlier");
     }
     stops
 }

@@ -307,7 +307,7 @@ fn stop_that_waits_for_a_broker_says_how_to_end_at_once() {
     until_read(&stdin);
     kill_process(Pid::from_child(&produce), Signal::TERM).unwrap();
     until_blocking("the command explains its wait", || {
-        std::fs::read_to_string(&errors).unwrap().contains("another Ctrl-C or SIGTERM ends at once")
+        std::fs::read_to_string(&errors).unwrap().contains("SIGTERM ends the command at once")
     });
     kill_process(Pid::from_child(&produce), Signal::TERM).unwrap();
     assert_eq!(wait(&mut produce).code(), Some(1));
