@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures moves, backups, restores and the trash on three brokers, each beside its control in the same round.
 #
-#   benches/moves.sh                 takes about 15 minutes, and 25 GB of disk
+#   benches/moves.sh                 takes about 20 minutes, and 25 GB of disk
 #   ROWS=trash benches/moves.sh      only these rows: moves, trash, evening or disks
 #   THALWEG=PATH benches/moves.sh    this binary instead of a new release build
 #   RECORDS=20000 ROUND_MS=300 TRASH_MB=20 DISK_MB=20 TRASH_TOPICS=10 ROUNDS=1 benches/moves.sh    less of everything: to see whether it works

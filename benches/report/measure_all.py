@@ -1,6 +1,6 @@
 """Measures one build, and writes all figures of docs/performance.md, its chart and the README.
 
-    make bench-all                         the sections that this build lacks; about an hour
+    make bench-all                         the sections that this build lacks; about 80 minutes
     make bench-all THALWEG=PATH            this binary instead of a new release build
     make bench-all SECTIONS='kafka nats'   these sections, also if they were measured before
     make bench-all TRIAL=1                 tiny runs that only show whether the scripts work

@@ -82,7 +82,7 @@ SECTIONS = [
     Section(
         "moves",
         "moves.sh",
-        15,
+        21,
         trial="RECORDS=10000 ROUND_MS=300 TRASH_MB=20 DISK_MB=20 TRASH_TOPICS=9",
     ),
     Section("scale", "scale.sh", 5, {"ROWS": SCALE_ROWS}, "SHRINK=10 IDLE_SECONDS=1"),
