@@ -644,6 +644,8 @@ impl World {
     /// Ends the process as `kill -9` does, and starts it again after `downtime`.
     pub fn kill(&mut self, index: usize, downtime: Duration) {
         self.history.log(Node::Broker(index), || "killed".to_owned());
+        // A kill that only prepares another fault also makes the broker's replicas lag.
+        self.is_disturbed = true;
         self.machines[index].disk.kill();
         self.end_process(index, downtime, Duration::from_micros(300));
     }
