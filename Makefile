@@ -128,7 +128,7 @@ memory: ## the heap of three brokers must stop growing while 4,000 topics are cr
 	N=$(or $(N),20) $(TEST) --test cost -- --include-ignored --nocapture memory::
 
 # The first run builds each release from the history. OLD_THALWEG names one binary to use instead.
-RELEASES ?= 0.5.0 $(if $(OLD_THALWEG),,0.4.0 0.3.0 0.2.0 0.1.0)
+RELEASES ?= 0.6.0 $(if $(OLD_THALWEG),,0.5.0 0.4.0 0.3.0 0.2.0 0.1.0)
 upgrade-test: ## brokers of each earlier release and of this build in one cluster, under load: make upgrade-test RELEASES=0.1.0
 	for release in $(RELEASES); do \
 		old=$$(scripts/earlier-release.sh $$release) && \

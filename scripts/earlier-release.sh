@@ -5,7 +5,7 @@
 #
 #     earlier-release.sh [--if-available] [VERSION]
 #
-# VERSION is 0.5.0 (the default), 0.4.0, 0.3.0, 0.2.0 or 0.1.0.
+# VERSION is 0.6.0 (the default), 0.5.0, 0.4.0, 0.3.0, 0.2.0 or 0.1.0.
 # With --if-available, a checkout without that history is no error, and nothing is printed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -15,14 +15,15 @@ if [ "${1:-}" = --if-available ]; then
     is_optional=true
     shift
 fi
-case ${1:-0.5.0} in
+case ${1:-0.6.0} in
+    0.6.0 | b7f419962) commit=b7f419962494b4db34587aa9f64a9c5777483979 ;;
     0.5.0 | 62e16ec35) commit=62e16ec3590303f9a95e0553bd03cc2c44fc35c7 ;;
     0.4.0 | ea5fe660) commit=ea5fe660d58a6072bb312cc487b42b5f6613305f ;;
     0.3.0 | a6bb28d0) commit=a6bb28d01bb6f7c64aeed1440cc7125d53c21cd8 ;;
     0.2.0 | de7bcb07) commit=de7bcb072985a60c8a6ef944e47086bb09df497a ;;
     0.1.0 | c85a3c2d) commit=c85a3c2d4726e46d9d550b361c74bf2a30932df1 ;;
     *)
-        echo "unknown release $1; expected 0.5.0, 0.4.0, 0.3.0, 0.2.0 or 0.1.0" >&2
+        echo "unknown release $1; expected 0.6.0, 0.5.0, 0.4.0, 0.3.0, 0.2.0 or 0.1.0" >&2
         exit 2
         ;;
 esac
