@@ -124,10 +124,10 @@ pub use metadata::record::{
     HeadsChanged, LeaderEpochsRaised, MAINTENANCE_SINCE, METADATA_VERSION, MIRRORS_SINCE,
     MetadataRecord, MetadataVersionRaised, NamesLost, OPERATIONS_SINCE, OWNERS_SINCE,
     PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QUEUES_SINCE,
-    QUORUM_SINCE, QuotaChanged, REGISTRY_SINCE, RequestsAnswered, SHARING_SINCE, SaltKeyChosen,
-    SettingsChanged, SicknessChanged, SpaceStopsChanged, StoreClaimChanged, StoreProblemChanged,
-    TIERING_SINCE, TopicConfigChanged, TopicCreated, TopicDeleted, TopicRenamed, TopicsGone,
-    VotersChanged, VotersChosen, WITNESSES_SINCE,
+    QUORUM_SINCE, QuotaChanged, REGISTRY_SINCE, RequestsAnswered, SAFE_DEFAULTS_SINCE,
+    SHARING_SINCE, SaltKeyChosen, SettingsChanged, SicknessChanged, SpaceStopsChanged,
+    StoreClaimChanged, StoreProblemChanged, TIERING_SINCE, TopicConfigChanged, TopicCreated,
+    TopicDeleted, TopicRenamed, TopicsGone, VotersChanged, VotersChosen, WITNESSES_SINCE,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;

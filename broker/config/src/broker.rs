@@ -126,7 +126,7 @@ settings! {
         /// The metadata version of a cluster that this broker forms; with a lower version, brokers
         /// of an earlier release can join. Not set: the highest version that all brokers of `join`
         /// support. Later starts ignore it.
-        initial_metadata_version: Option<u16> = None, Allowed::Count(3, 8);
+        initial_metadata_version: Option<u16> = None, Allowed::Count(3, 9);
         /// The mode of the balancer in a cluster that this broker forms, until
         /// `thalweg cluster set balance=...` changes it. A cluster that this broker upgrades to
         /// metadata version 4 gets at most "heal".

@@ -214,11 +214,11 @@ move() {
 
 expect 0 'Created topic moved' topics --create --topic moved --replica-assignment 1
 expect 0 '' produce moved first second third
-expect 0 'thalweg.version.*SupportedMaxVersion: 8.*FinalizedVersionLevel: 3' features describe
+expect 0 'thalweg.version.*SupportedMaxVersion: 9.*FinalizedVersionLevel: 3' features describe
 expect 1 'needs metadata version 4' move 2 --execute
-expect 0 'thalweg.version can be upgraded to 8' features upgrade --feature thalweg.version=8 --dry-run
-expect 0 'thalweg.version was upgraded to 8' features upgrade --feature thalweg.version=8
-await 'FinalizedVersionLevel: 8' features describe
+expect 0 'thalweg.version can be upgraded to 9' features upgrade --feature thalweg.version=9 --dry-run
+expect 0 'thalweg.version was upgraded to 9' features upgrade --feature thalweg.version=9
+await 'FinalizedVersionLevel: 9' features describe
 await 'transaction.version.*FinalizedVersionLevel: 2' features describe
 expect 1 'never falls' features downgrade --feature thalweg.version=3
 expect 1 'can change only' features upgrade --release-version 4.0

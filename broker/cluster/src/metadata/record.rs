@@ -36,7 +36,7 @@ use crate::access::FormerPassword;
 
 /// The newest version of the metadata's records that this release supports. Version 1 was for
 /// single brokers; the constants below say what each later version adds.
-pub const METADATA_VERSION: u16 = 8;
+pub const METADATA_VERSION: u16 = 9;
 
 /// The first version for several brokers.
 pub(crate) const SEVERAL_BROKERS_SINCE: u16 = 2;
@@ -84,6 +84,10 @@ pub const SHARING_SINCE: u16 = 8;
 
 /// The first version in which replicas move between the disks of a broker.
 pub const DISK_MOVES_SINCE: u16 = SHARING_SINCE;
+
+/// The first version with the facts that safe defaults need, such as where a group has begun to
+/// read. All records, calls and files that release 0.6.0 cannot read wait for this version.
+pub const SAFE_DEFAULTS_SINCE: u16 = 9;
 
 /// The minimum size of an encoded record: kind, version and length.
 pub(crate) const RECORD_BYTES_MIN: usize = 8;

@@ -87,7 +87,7 @@ fn every_line_for_upgrading_works() {
     script.add_page("docs/operating/upgrading.md", "upgrading", &["cluster upgrade", "balance=on"]);
     let printed = finish(script);
     assert!(printed.by("thalweg cluster set").contains("heal"), "{printed:#?}");
-    assert_eq!(printed.json(STATUS)["metadata_version"], json!(8), "{printed:#?}");
+    assert_eq!(printed.json(STATUS)["metadata_version"], json!(9), "{printed:#?}");
     check_members(&printed, &[1, 2, 3]);
 }
 
