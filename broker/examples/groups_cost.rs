@@ -120,6 +120,8 @@ impl Bench {
             is_upgraded: true,
             has_queues: true,
             has_maintenance: true,
+            has_safe_defaults: true,
+            connection: None,
             uncertainty_ms: Some(0),
             save_bytes_elsewhere: 0,
         };

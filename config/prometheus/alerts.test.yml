@@ -996,7 +996,7 @@ tests:
               instance: one
               job: thalweg
             exp_annotations:
-              summary: 'Records were deleted before group mail on one read them.'
+              summary: 'Records were deleted before group mail on one committed them.'
               description: 'The group has missed up to 900 records. `thalweg group describe mail` names the partitions.'
 
   - name: ThalwegGroupBeyondEnd is silent

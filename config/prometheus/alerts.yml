@@ -441,7 +441,7 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: 'Records were deleted before group {{ $labels.group }} on {{ $labels.instance }} read them.'
+          summary: 'Records were deleted before group {{ $labels.group }} on {{ $labels.instance }} committed them.'
           description: 'The group has missed up to {{ $value }} records. `thalweg group describe {{ $labels.group }}` names the partitions.'
 
       - alert: ThalwegGroupBeyondEnd

@@ -469,7 +469,7 @@ impl Value for Option<ByteSize> {
     }
 }
 
-/// A delay that may be endless.
+/// A time that may be endless.
 impl Value for Option<Millis> {
     fn read(raw: &Raw) -> Option<Self> {
         if raw.text() == Some("never") { Some(None) } else { Millis::read(raw).map(Some) }
@@ -477,6 +477,10 @@ impl Value for Option<Millis> {
 
     fn format_value(&self) -> String {
         self.as_ref().map_or_else(|| "\"never\"".to_owned(), Millis::format_value)
+    }
+
+    fn number(&self) -> Option<u64> {
+        self.map(Millis::ms)
     }
 }
 

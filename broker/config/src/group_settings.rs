@@ -1,5 +1,5 @@
-//! The settings of one group, which the metadata stores. They have Kafka's names, and apply to
-//! queues.
+//! The settings of one group, which the metadata stores. All but one apply to queues, and most
+//! have Kafka's names.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -52,6 +52,8 @@ pub struct GroupSettings {
     pub copies_dead_records: bool,
     pub session_timeout: Duration,
     pub heartbeat_interval: Duration,
+    /// Whether the members of a consumer group get their offset even if it is below the log start.
+    pub wants_out_of_range_error: bool,
 }
 
 /// One setting. `apply` returns the value as it is stored, or the values that it expects.
@@ -66,6 +68,9 @@ struct Key {
 /// The settings ordered by name.
 #[rustfmt::skip]
 const KEYS: &[Key] = &[
+    Key { name: "consumer.offset.out.of.range", kind: Text, default: "continue",
+        apply: |group, text| switch(text, ["continue", "error"], &mut group.wants_out_of_range_error),
+        doc: "For consumer groups: whether a member whose offset is below the log start continues there, or gets Kafka's error and applies auto.offset.reset." },
     Key { name: DEAD_LETTER_COPY, kind: Boolean, default: "false",
         apply: |group, text| switch(text, ["false", "true"], &mut group.copies_dead_records),
         doc: "Whether a dead letter has the key, the value and the headers of its record." },
@@ -137,6 +142,7 @@ impl GroupSettings {
             copies_dead_records: false,
             session_timeout: Duration::ZERO,
             heartbeat_interval: Duration::ZERO,
+            wants_out_of_range_error: false,
         };
         for key in KEYS {
             let set = stored.get(key.name).and_then(|text| (key.apply)(&mut settings, text).ok());

@@ -46,13 +46,15 @@ settings! {
         /// Members of all groups that one broker coordinates.
         members_all_max: u32 = 50_000, Allowed::Count(1, 10_000_000);
         /// Groups that one broker coordinates. Beyond this number, users with few groups still get
-        /// a share, up to twice the number in all.
+        /// a share, up to twice the number in all. Then a new group replaces an unused one: the
+        /// oldest that has run only once, or else the oldest that has been unused for a week.
         groups_max: u32 = 20_000, Allowed::Count(1, 10_000_000);
         /// The longest commit metadata, in bytes.
         metadata_bytes_max: u32 = 4_096, Allowed::Count(0, 32_768);
         /// How long the offsets of a group are kept after its last member has left, or after its
-        /// members have stopped reading their topic.
-        offsets_retention_ms: Millis = Millis::hours(7 * 24),
+        /// members have stopped reading their topic. With "never", offsets last as long as their
+        /// topic, or for seven days after the members have turned to other topics.
+        offsets_retention_ms: Option<Millis> = None,
             Allowed::Time(Millis::new(1), Millis::hours(24 * 365 * 100));
         /// Retention times of single groups, each GROUP=TIME. A name that ends in * means all
         /// groups that begin so; the first match counts.

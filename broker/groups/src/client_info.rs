@@ -2,7 +2,7 @@
 
 /// The client of a member. Descriptions show it, and classic groups recognise a replaced member by
 /// it.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct ClientInfo {
     /// The client's name, from its handshake.
     pub name: String,

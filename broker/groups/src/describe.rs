@@ -236,6 +236,7 @@ impl Group {
             epoch: self.epoch(),
             direct_time: self.direct_time(wall),
             unused_since: self.unused_since(wall),
+            unread: self.unread_partitions().filter(|it| !topics.is_mirror(it.topic)).collect(),
         }
     }
 
@@ -245,7 +246,8 @@ impl Group {
         if self.is_queue() {
             return self.figures.work_time.filter(|time| *time > empty_since);
         }
-        let is_own = |it: &&CommittedOffset| it.leader_epoch != LeaderEpoch::COPIED;
+        let is_own =
+            |it: &&CommittedOffset| it.leader_epoch != LeaderEpoch::COPIED && !it.is_empty_entry();
         let newest = self.offsets.values().filter(is_own).map(|it| it.commit_time).max()?;
         // The first commit of a group without members also creates the group.
         let is_after_members = self.epoch() == GroupEpoch::new(0) || newest > empty_since;

@@ -75,7 +75,8 @@ pub enum GroupError {
     /// The coordinator has the maximum number of groups, and the user has its share of them.
     #[error(
         "cannot create group {group:?}: this coordinator has {groups} groups, and groups.groups_max \
-         allows this user no more; delete unused groups, or raise that setting"
+         allows this user no more; none is unused long enough to make room, so delete groups with \
+         `thalweg group prune`, or raise that setting"
     )]
     TooManyGroups { group: String, groups: usize },
     /// The commit metadata is too long.

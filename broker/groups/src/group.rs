@@ -8,7 +8,7 @@
 //! Reconciling -> Stable:      every member owns exactly its target
 //! Stable      -> Assigning:   a member joins, leaves or changes its subscription, or its topics
 //!                             change
-//! any         -> Empty:       the last member leaves; its offsets remain for their retention time
+//! any         -> Empty:       the last member leaves; its offsets remain
 //! Empty       -> no group:    the last offset is deleted, or there was none
 //! ```
 
@@ -31,6 +31,7 @@ use crate::partitions::Partitions;
 use crate::queue::{Save, SaveChain, Spread};
 use crate::record::Name;
 use crate::request::{CommittedOffset, GroupState};
+use crate::starts::{Assignment, MemberConnection, Start, TopicSubscription};
 use crate::stored::StoredGroup;
 use crate::subscribed::Subscribed;
 
@@ -45,6 +46,19 @@ pub(crate) struct Group {
     pub(crate) offsets: HashMap<TopicPartition, CommittedOffset>,
     /// The wall-clock time at which the group left each of its former topics.
     pub(crate) departures: BTreeMap<TopicId, TimestampMs>,
+    /// The topics that the group reads or waits for, by name.
+    pub(crate) subscriptions: BTreeMap<Name, TopicSubscription>,
+    pub(crate) starts: BTreeMap<TopicPartition, Start>,
+    /// The assignment that each used start serves. Not stored.
+    pub(crate) start_users: BTreeMap<TopicPartition, Assignment>,
+    /// The offset up to which lost records of each partition were reported. Not stored.
+    pub(crate) reported_losses: BTreeMap<TopicPartition, Offset>,
+    /// By member. Not stored.
+    pub(crate) connections: BTreeMap<Name, MemberConnection>,
+    /// The time of its first commit, as long as the group has run only once.
+    pub(crate) first_commit_time: Option<TimestampMs>,
+    /// Whether it had no members at the end of the last round that changed it.
+    pub(crate) was_empty: bool,
     /// The owner of each partition, including revoked ones that were not released yet.
     pub(crate) owners: HashMap<TopicPartition, PartitionOwner>,
     /// The number of entries in `owners` for each topic that has any.
@@ -164,6 +178,14 @@ impl Group {
     /// offsets to have none.
     pub(crate) fn committed(&self, topic_partition: TopicPartition) -> Option<&CommittedOffset> {
         self.offsets.get(&topic_partition).filter(|committed| committed.offset >= Offset::ZERO)
+    }
+
+    /// The partitions without a commit in which a member begins at the log start.
+    pub(crate) fn unread_partitions(&self) -> impl Iterator<Item = TopicPartition> {
+        let entries = self.offsets.iter().filter(|(_, stored)| stored.is_empty_entry());
+        let applies = |start: &Start| !start.has_older_records && !self.offsets.is_empty();
+        let starts = self.starts.iter().filter(move |(_, start)| applies(start));
+        entries.map(|(key, _)| *key).chain(starts.map(|(key, _)| *key))
     }
 
     /// The time since which the group has no members; `None` if it has some.

@@ -17,11 +17,12 @@
 //! | `subscription`, `rebalance` | the topics that they want, and the partitions that they get |
 //! | `classic` | Kafka's classic protocol, also for members of a consumer group |
 //! | `offsets`, `pending_offsets` | commits, outside and inside of transactions |
+//! | `starts` | where a member continues without a usable commit |
 //! | `copied_offsets` | commits that come from another cluster |
 //! | `former_topics` | topics that a group no longer reads |
 //! | `replaced_topics`, `merged_topics` | deleted topics that are created again, or merged |
 //! | `queue` | queues and their saves |
-//! | `limits` | the numbers of groups and members |
+//! | `limits`, `eviction` | the numbers of groups and members; which unused group makes room |
 //!
 //! Invariants: a partition has at most one owner in a group, and gets a new one only after the old
 //! one has released it or was fenced; a commit is accepted only in its member's current epoch;
@@ -35,6 +36,7 @@ mod copied_offsets;
 mod describe;
 mod ended;
 mod error;
+mod eviction;
 mod figures;
 mod former_topics;
 mod group;
@@ -44,6 +46,7 @@ mod limits;
 mod member;
 mod membership;
 mod merged_topics;
+mod notices;
 mod offset_topics;
 mod offsets;
 mod options;
@@ -59,6 +62,7 @@ mod request;
 mod round;
 mod shard_state;
 mod shares;
+mod starts;
 mod state;
 mod stored;
 mod subscribed;
@@ -78,6 +82,7 @@ pub use error::GroupError;
 pub use kind::{GroupKind, MemberRole};
 pub use limits::{check_group, check_queue_name};
 pub use membership::{Fenced, SESSION_CHECK};
+pub use notices::{LostRange, Notices};
 pub use options::{ClusterTopics, GroupContext, GroupOptions, TopicChanges, TopicFacts};
 pub use partitions::Partitions;
 pub use pending_offsets::{LastMarker, PendingOffset};
@@ -88,13 +93,14 @@ pub use queue::{
 pub use record::{Name, RecordError, ShardRecord};
 pub use request::{
     AssignedTopic, ClassicBytes, Commit, CommitItem, CommittedOffset, CopiedItem, CopyOffsets,
-    DeleteOffsets, DescribedGroup, DescribedMember, DescribedOffset, Each, FetchOffsets,
-    GroupInMerge, GroupState, Heartbeat, HeartbeatAnswer, ListedGroup, MergeGroup, PendingId,
-    Request, ShardResponse, StoredPosition, Subscription, TransactionalCommit,
+    DeleteOffsets, DescribedGroup, DescribedMember, DescribedOffset, Each, EvictableGroup,
+    FetchOffsets, GroupInMerge, GroupState, Heartbeat, HeartbeatAnswer, ListedGroup, MergeGroup,
+    PendingId, Request, ShardResponse, StoredPosition, Subscription, TransactionalCommit,
 };
 pub use round::Round;
 pub use shard_state::{ShardState, shard_of};
 pub use shares::{OtherShards, ShareKind, UserCounts};
+pub use starts::{ClientConnection, LogRange, LogRanges, Start, TopicSubscription};
 pub use state::Groups;
 pub use stored::{Current, StoredGroup, StoredMember};
 pub use transaction::{

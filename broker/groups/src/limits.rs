@@ -27,6 +27,9 @@ const REQUEST_NAME_BYTES_MAX: usize = 32 * 1_024 * 1_024;
 /// The same limit for all offsets of a group, which one round may delete together.
 const STORED_NAME_BYTES_MAX: usize = 256 * 1_024 * 1_024;
 
+/// The maximum number of starts and subscriptions of one group.
+const STARTS_MAX: usize = 500_000;
+
 /// Checks the length of a group's name. As in Kafka, a group with an empty name can have offsets.
 pub fn check_group(name: &str) -> Result<(), GroupError> {
     if name.len() > GROUP_BYTES_MAX {
@@ -101,6 +104,12 @@ pub(crate) fn check_offset_limit(
     }
     let what = format!("with such a long name it can have offsets in at most {max} partitions");
     Err(GroupError::InvalidRequest { group: commit.group.clone(), what })
+}
+
+/// Whether a group may get another start. The group's name is repeated in each.
+pub(crate) fn has_room_for_starts(name: &str, group: &Group) -> bool {
+    let count = group.starts.len() + group.subscriptions.len();
+    count < STARTS_MAX.min(REQUEST_NAME_BYTES_MAX / name.len().max(1))
 }
 
 /// The error for something that a coordinator of an earlier release would refuse or misread.

@@ -22,7 +22,7 @@ use crate::request::{Heartbeat, HeartbeatAnswer, Subscription};
 use crate::state::Groups;
 use crate::stored::{Current, StoredMember};
 use crate::subscription::{self, check_names};
-use crate::{classic, queue};
+use crate::{classic, queue, starts};
 
 /// The maximum length of a member or instance id, in bytes.
 const MEMBER_BYTES_MAX: usize = 255;
@@ -80,6 +80,7 @@ pub(crate) fn enter(
         epoch => return Err(invalid(beat, format!("{epoch} is not a member epoch"))),
     };
     subscription::note_viewer(groups, context, beat);
+    starts::note_connection(groups, context, &beat.group, &beat.member);
     let group = groups.table.get_mut(beat.group.as_str());
     if let Some(member) = group.and_then(|group| group.members.get_mut(beat.member.as_str())) {
         member.is_share_consumer = role == MemberRole::ShareConsumer;

@@ -18,10 +18,12 @@ use crate::limits::{
 use crate::options::GroupContext;
 use crate::partitions::Partitions;
 use crate::record::{Name, ShardRecord};
-use crate::request::{Commit, CommitItem, CommittedOffset, DeleteOffsets, Each, FetchOffsets};
+use crate::request::{
+    Commit, CommitItem, CommittedOffset, DeleteOffsets, Each, FetchOffsets, ShardResponse,
+};
 use crate::state::Groups;
 use crate::transaction::TransactionError;
-use crate::{classic, queue};
+use crate::{classic, queue, starts};
 
 /// The stored leader epoch of a commit whose offset and epoch are both -1. It tells the commit from
 /// the empty entry of a topic that has replaced another one.
@@ -170,8 +172,36 @@ fn check_item(
     Ok(())
 }
 
-/// Returns committed offsets, including negative ones. An unknown group has none.
+/// Returns the offsets at which a member [continues](starts) in its partitions, and otherwise the
+/// stored offsets.
 pub(crate) fn fetch(
+    groups: &mut Groups,
+    context: &GroupContext<'_>,
+    fetch: &FetchOffsets,
+) -> Result<ShardResponse, GroupError> {
+    let mut offsets = stored_offsets(groups, context, fetch)?;
+    if fetch.partitions.is_none() {
+        return Ok(ShardResponse::Offsets(offsets));
+    }
+    let assignments = starts::assignments_of_sender(groups, context, fetch);
+    let mut owned = offsets.iter_mut().filter_map(|(topic_partition, result)| {
+        Some(((*topic_partition, assignments.get(topic_partition)?), result.as_mut().ok()?))
+    });
+    if fetch.log_ranges.is_none() {
+        let wanted: Vec<_> =
+            owned.by_ref().map(|((topic_partition, _), _)| topic_partition).collect();
+        if !wanted.is_empty() {
+            return Ok(ShardResponse::NeedsLogRanges(wanted));
+        }
+    }
+    for (assigned, offset) in owned {
+        *offset = starts::resume(groups, context, fetch, assigned, offset.clone());
+    }
+    Ok(ShardResponse::Offsets(offsets))
+}
+
+/// Returns committed offsets, including negative ones. An unknown group has none.
+fn stored_offsets(
     groups: &mut Groups,
     context: &GroupContext<'_>,
     fetch: &FetchOffsets,
@@ -280,6 +310,8 @@ pub(crate) fn delete_offsets(
     let name = Arc::clone(name);
     let topics = context.topics;
     let subscribed = group.subscribed_topics(topics);
+    // Otherwise partitions that were added during a stop would get their starts afterwards.
+    starts::follow_subscriptions(groups, context, &name);
     let is_read = |topic: TopicId| match &subscribed {
         Some(subscribed) => subscribed.contains(&topic),
         None => topics.name_of(topic).is_some(),
@@ -299,25 +331,26 @@ pub(crate) fn delete_offsets(
     Ok(each)
 }
 
-/// Deletes the offsets that nobody has used for longer than the retention time: those of groups
-/// without members, and those of former topics. Nobody can use the offsets of a topic in the
-/// trash, so they stay, and a single broker's long stops do not count either. Returns the groups
-/// that have lost offsets.
-pub(crate) fn expire_offsets(
-    groups: &mut Groups,
-    context: &GroupContext<'_>,
-    expiry_time: TimestampMs,
-) -> BTreeSet<Name> {
+/// Deletes the offsets that nobody has used for longer than their retention time: those of former
+/// topics, and those of groups without members if a setting limits them. Nobody can use the offsets
+/// of a topic in the trash, so they stay. Returns the groups that have lost offsets.
+pub(crate) fn expire_offsets(groups: &mut Groups, context: &GroupContext<'_>) -> BTreeSet<Name> {
     let mut expired = Vec::new();
     for (name, group) in groups.table.iter().filter(|(_, group)| !group.is_queue()) {
-        let kept = groups.options.retention_of(name);
-        let kept_since = groups.options.long_stops.running_time_before(expiry_time, kept);
+        let Some(kept_since) = groups.options.former_topics_kept_since(name, context) else {
+            break;
+        };
         let is_old = |time: TimestampMs| time < kept_since;
         let mut has_pending = groups.pending_offsets.count(name) > 0;
         if planted(Defect::ExpireWithPendingOffsets) {
             has_pending = false;
         }
-        let is_abandoned = !has_pending && group.empty_since(expiry_time).is_some_and(is_old);
+        let is_abandoned = groups.options.retention_of(name).is_some()
+            && !has_pending
+            && group.empty_since(context.wall).is_some_and(is_old);
+        if !is_abandoned && group.departures.is_empty() {
+            continue;
+        }
         // A live group may always have a pending offset in some other partition.
         let is_left = |topic_partition: TopicPartition| {
             group.departures.get(&topic_partition.topic).copied().is_some_and(is_old)
@@ -376,31 +409,28 @@ fn forget_all(groups: &mut Groups, mut offsets: Vec<(Name, TopicPartition)>) {
 /// The last commit in a partition, as its client sent it. A topic that has replaced another one
 /// may have an entry without a commit.
 fn last_commit(group: &Group, topic_partition: TopicPartition) -> Option<CommittedOffset> {
-    let stored = group
-        .offsets
-        .get(&topic_partition)
-        .filter(|stored| !is_empty_entry(stored.offset, stored.leader_epoch))?;
+    let stored = group.offsets.get(&topic_partition).filter(|stored| !stored.is_empty_entry())?;
     let leader_epoch = stored.leader_epoch.max(LeaderEpoch::UNCHECKED);
     Some(CommittedOffset { leader_epoch, ..stored.clone() })
 }
 
 /// The offset that a commit stores.
 pub(crate) fn stored_offset(item: &CommitItem, commit_time: TimestampMs) -> CommittedOffset {
-    let offset = item.offset;
-    let mut leader_epoch = own_epoch(item.leader_epoch);
-    if is_empty_entry(offset, leader_epoch) {
-        leader_epoch = COMMITTED_NONE;
+    let mut stored = CommittedOffset {
+        offset: item.offset,
+        leader_epoch: own_epoch(item.leader_epoch),
+        metadata: item.metadata.clone(),
+        commit_time,
+    };
+    if stored.is_empty_entry() {
+        stored.leader_epoch = COMMITTED_NONE;
     }
-    CommittedOffset { offset, leader_epoch, metadata: item.metadata.clone(), commit_time }
+    stored
 }
 
 /// The leader epoch of a commit that does not count as copied.
 pub(crate) fn own_epoch(epoch: LeaderEpoch) -> LeaderEpoch {
     if epoch == LeaderEpoch::COPIED { LeaderEpoch::UNCHECKED } else { epoch }
-}
-
-fn is_empty_entry(offset: Offset, leader_epoch: LeaderEpoch) -> bool {
-    offset == Offset::NONE && leader_epoch == LeaderEpoch::UNCHECKED
 }
 
 /// Checks that the client may commit: a member in its current epoch, or any client while the group

@@ -7,10 +7,14 @@ use std::time::Duration;
 
 use thalweg_config::GroupsConfig;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
-use thalweg_runtime::{LongStops, Monotonic};
+use thalweg_runtime::Monotonic;
 use thalweg_units::Millis;
 
 use crate::shares::OtherShards;
+use crate::starts::ClientConnection;
+
+/// The retention time of offsets in former topics, unless a setting names another.
+const FORMER_TOPICS_RETENTION: Duration = Duration::from_hours(7 * 24);
 
 /// Limits and defaults for groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,13 +41,12 @@ pub struct GroupOptions {
     pub metadata_bytes_max: usize,
     /// The size of all saves of one broker beyond which the scans of their queues pause.
     pub save_bytes_max: usize,
-    /// The retention time of offsets in a group without members, and in former topics.
-    pub offsets_retention: Duration,
+    /// The retention time of offsets in a group without members, and in former topics; `None` if
+    /// no setting names one.
+    pub offsets_retention: Option<Duration>,
     /// Retention times of single groups. A name that ends in `*` is a prefix. The first match
     /// applies.
     pub offsets_retention_overrides: Vec<(String, Duration)>,
-    /// These times do not count for the retention, because no group could use its offsets.
-    pub long_stops: LongStops,
 }
 
 impl Default for GroupOptions {
@@ -71,22 +74,32 @@ impl GroupOptions {
             groups_max: count(config.groups_max),
             metadata_bytes_max: count(config.metadata_bytes_max),
             save_bytes_max: 128 * 1024 * 1024,
-            offsets_retention: config.offsets_retention_ms.duration(),
+            offsets_retention: config.offsets_retention_ms.map(Millis::duration),
             offsets_retention_overrides: own
                 .map(|own| (own.group.clone(), own.time.duration()))
                 .collect(),
-            long_stops: LongStops::default(),
         }
     }
 
-    /// The retention time of the offsets of `group` once nobody uses them.
-    pub fn retention_of(&self, group: &str) -> Duration {
+    /// The retention time of the offsets of `group` once nobody uses them; `None` if they last as
+    /// long as their topics.
+    pub fn retention_of(&self, group: &str) -> Option<Duration> {
         let fits = |(name, _): &&(String, Duration)| match name.strip_suffix('*') {
             Some(start) => group.starts_with(start),
             None => group == name,
         };
         let own = self.offsets_retention_overrides.iter().find(fits);
-        own.map_or(self.offsets_retention, |(_, time)| *time)
+        own.map(|(_, time)| *time).or(self.offsets_retention)
+    }
+
+    /// The time before which `group` must have left a topic to lose its offsets there; `None` while
+    /// expiry pauses.
+    pub(crate) fn former_topics_kept_since(
+        &self,
+        group: &str,
+        context: &GroupContext<'_>,
+    ) -> Option<TimestampMs> {
+        context.expiry_time_before(self.retention_of(group).unwrap_or(FORMER_TOPICS_RETENTION))
     }
 }
 
@@ -158,6 +171,17 @@ pub trait ClusterTopics: Sync {
         false
     }
 
+    /// The time at which the topic was created without records; `None` if that is unknown, or if it
+    /// has got older records from another cluster.
+    fn records_since(&self, _: TopicId) -> Option<TimestampMs> {
+        None
+    }
+
+    /// Whether the settings of a group ask for an error if its offset is below the log start.
+    fn wants_out_of_range_error(&self, _group: &str) -> bool {
+        false
+    }
+
     /// Visits all topics that are not internal, by name.
     fn each(&self, visit: &mut dyn FnMut(&str, TopicFacts));
 
@@ -218,6 +242,8 @@ pub struct GroupContext<'a> {
     /// The user for whom a new group or id counts. The shard sets it for a request that names its
     /// user.
     pub user: Option<&'a Arc<str>>,
+    /// The connection of the client. The shard sets it for a request that names its connection.
+    pub connection: Option<&'a ClientConnection>,
     /// Whether the controller has confirmed recently that this broker's metadata is current.
     pub has_current_lease: bool,
     /// Whether the cluster has metadata version 4, so that no coordinator of an earlier release
@@ -228,12 +254,21 @@ pub struct GroupContext<'a> {
     /// Whether the cluster has metadata version 7, which adds the facts for its maintenance.
     /// Departures from topics and guests need that version.
     pub has_maintenance: bool,
+    /// Whether the cluster has metadata version 9, which adds the facts that safe defaults need.
+    pub has_safe_defaults: bool,
 }
 
 impl GroupContext<'_> {
     /// The only time against which anything may expire by age; `None` while expiry pauses.
     pub(crate) fn expiry_time(&self) -> Option<TimestampMs> {
         self.uncertainty_ms.map(|uncertainty_ms| self.wall.plus(uncertainty_ms.saturating_neg()))
+    }
+
+    /// The time before which something has certainly been for longer than `age`; `None` while
+    /// expiry pauses.
+    pub(crate) fn expiry_time_before(&self, age: Duration) -> Option<TimestampMs> {
+        let age_ms = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
+        self.expiry_time().map(|time| time.plus(-age_ms))
     }
 
     /// The topic's name, or its id if it was deleted.

@@ -33,7 +33,7 @@ use crate::request::{Heartbeat, HeartbeatAnswer, by_topic};
 use crate::state::Groups;
 use crate::stored::{Current, StoredGroup};
 use crate::subscribed::Subscribed;
-use crate::{classic, former_topics, subscription};
+use crate::{classic, former_topics, starts, subscription};
 
 /// Computes the targets of all changed groups, once for all changes of a round. Removes groups
 /// without members and offsets.
@@ -50,8 +50,21 @@ pub(crate) fn settle(groups: &mut Groups, context: &GroupContext<'_>) {
         }
         if let Some(group) = groups.table.get_mut(&name) {
             group.changed = false;
+            let has_returned = group.was_empty && !group.is_empty();
+            group.was_empty = group.is_empty();
             // Otherwise each join of a rebalance would decode the subscriptions of all members.
-            if group.classic.is_empty() || !group.classic.is_rebalancing() {
+            let is_settled = group.classic.is_empty() || !group.classic.is_rebalancing();
+            if is_settled {
+                group.forget_former_connections();
+            }
+            if has_returned {
+                groups.end_first_run(&name);
+            }
+            // The first member may wait some seconds for others, and records arrive meanwhile.
+            if is_settled || groups.table.get(&name).is_some_and(Group::has_one_joiner_alone) {
+                starts::follow_subscriptions(groups, context, &name);
+            }
+            if is_settled {
                 former_topics::note_departures(groups, context, &name);
             }
         }
@@ -171,6 +184,10 @@ pub(crate) fn advance(
     }
     if let Some(next) = next {
         let name: Name = beat.group.as_str().into();
+        let gains = |member: &mut Member| !next.assigned.minus(&member.owned()).is_empty();
+        if groups.member(&name, &id).is_some_and(gains) || is_new_member {
+            starts::expect_fetch(groups, context, &name, &id);
+        }
         groups.write(ShardRecord::Current(Arc::clone(&name), id, Some(next)));
         count_unowned(groups, context, &name);
     }

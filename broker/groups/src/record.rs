@@ -6,7 +6,8 @@
 //! share kinds 1 and 2. Kinds 3 to 5 are for consumer groups, 6 to 8 for classic ones. Kinds 9 to
 //! 12 are for transactions, and exist only from metadata version 4 on. Kinds 13 and 14 name
 //! creators, and kinds 15 and 16 are the saves and the topics of a queue, from version 5 on.
-//! Kind 17 is the departure of a group from a topic, from version 7 on.
+//! Kind 17 is the departure of a group from a topic, from version 7 on. Kinds 18 to 20 are its
+//! subscriptions, its starts and its first run, from version 9 on.
 
 use std::sync::Arc;
 
@@ -25,6 +26,7 @@ use crate::pending_offsets::{
 };
 use crate::queue::Save;
 use crate::request::CommittedOffset;
+use crate::starts::{Start, TopicSubscription};
 use crate::stored::{
     Current, GUEST_VERSION, StoredGroup, StoredMember, put_current, put_group, put_i64, put_member,
     put_offset, put_partition, put_partitions, take_current, take_group, take_i64, take_member,
@@ -73,6 +75,12 @@ pub enum ShardRecord {
     QueueTopic(Name, Name, Option<TopicId>),
     /// The time at which a group left a topic in which it has offsets.
     Departure(Name, TopicId, Option<TimestampMs>),
+    /// The subscription of a group to the topic with this name.
+    Subscription(Name, Name, Option<TopicSubscription>),
+    /// The start of a group in a partition without a commit.
+    Start(Name, TopicPartition, Option<Start>),
+    /// The time of the first commit of a group that has run only once.
+    FirstRun(Name, Option<TimestampMs>),
 }
 
 /// Why a record cannot be read.
@@ -103,6 +111,9 @@ const TRANSACTION_CREATOR: u16 = 14;
 const SAVE: u16 = 15;
 const QUEUE_TOPIC: u16 = 16;
 const DEPARTURE: u16 = 17;
+const SUBSCRIPTION: u16 = 18;
+const START: u16 = 19;
+const FIRST_RUN: u16 = 20;
 
 /// The version of all values but those of guests.
 const VERSION: u16 = 0;
@@ -128,6 +139,9 @@ impl ShardRecord {
                 | Self::Save(_, _, _, None)
                 | Self::QueueTopic(_, _, None)
                 | Self::Departure(_, _, None)
+                | Self::Subscription(_, _, None)
+                | Self::Start(_, _, None)
+                | Self::FirstRun(_, None)
         )
     }
 
@@ -173,6 +187,14 @@ impl ShardRecord {
                 put_key(&mut writer, DEPARTURE, group);
                 writer.put(topic.as_bytes());
             }
+            Self::Subscription(group, topic, _) => {
+                put_key(&mut writer, SUBSCRIPTION, group);
+                writer.text(topic);
+            }
+            Self::Start(group, topic_partition, _) => {
+                put_partition_key(&mut writer, START, group, *topic_partition);
+            }
+            Self::FirstRun(group, _) => put_key(&mut writer, FIRST_RUN, group),
             Self::Barrier => writer.u16(BARRIER),
             Self::GroupCreator(group, _) => put_key(&mut writer, GROUP_CREATOR, group),
             Self::TransactionCreator(id, _) => put_key(&mut writer, TRANSACTION_CREATOR, id),
@@ -202,7 +224,11 @@ impl ShardRecord {
             Self::LastMarker(_, value) => put_last_marker(&mut writer, (*value)?),
             Self::Save(_, _, _, value) => value.as_ref()?.encode(&mut writer),
             Self::QueueTopic(_, _, id) => writer.put(id.as_ref()?.as_bytes()),
-            Self::Departure(_, _, time) => put_i64(&mut writer, (*time)?.get()),
+            Self::Departure(_, _, time) | Self::FirstRun(_, time) => {
+                put_i64(&mut writer, (*time)?.get());
+            }
+            Self::Subscription(_, _, value) => (*value)?.encode(&mut writer),
+            Self::Start(_, _, value) => (*value)?.encode(&mut writer),
             Self::Barrier => {}
             Self::GroupCreator(_, user) | Self::TransactionCreator(_, user) => {
                 writer.text(user.as_ref()?);
@@ -215,7 +241,7 @@ impl ShardRecord {
     pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<Self>, RecordError> {
         let mut key = Reader::new(key);
         let kind = key.u16("key.kind")?;
-        if !(OFFSET..=DEPARTURE).contains(&kind) {
+        if !(OFFSET..=FIRST_RUN).contains(&kind) {
             return Ok(None);
         }
         let mut value = value.map(|value| open(kind, value)).transpose()?;
@@ -267,9 +293,15 @@ impl ShardRecord {
                 Self::QueueTopic(group, key.text("key.topic")?.into(), id)
             }
             DEPARTURE => {
-                let time = take(value, |reader| take_i64(reader, "time").map(TimestampMs::new))?;
-                Self::Departure(group, TopicId::from_bytes(key.array("key.topic")?), time)
+                let topic = TopicId::from_bytes(key.array("key.topic")?);
+                Self::Departure(group, topic, take(value, take_time)?)
             }
+            SUBSCRIPTION => {
+                let topic = key.text("key.topic")?.into();
+                Self::Subscription(group, topic, take(value, TopicSubscription::decode)?)
+            }
+            START => Self::Start(group, take_partition(key)?, take(value, Start::decode)?),
+            FIRST_RUN => Self::FirstRun(group, take(value, take_time)?),
             PENDING_OFFSETS => {
                 Self::PendingOffsets(group, take_partition(key)?, take(value, take_pending)?)
             }
@@ -303,6 +335,10 @@ fn take<T>(
     read: impl FnOnce(&mut Reader) -> Result<T, DecodeError>,
 ) -> Result<Option<T>, DecodeError> {
     value.as_mut().map(read).transpose()
+}
+
+fn take_time(reader: &mut Reader) -> Result<TimestampMs, DecodeError> {
+    take_i64(reader, "time").map(TimestampMs::new)
 }
 
 fn take_user(reader: &mut Reader) -> Result<Name, DecodeError> {

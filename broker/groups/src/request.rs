@@ -18,6 +18,7 @@ use crate::kind::{GroupKind, MemberRole};
 use crate::options::ClusterTopics;
 use crate::partitions::Partitions;
 use crate::queue::{ExportedSaves, QueueCall, QueueReply, QueueStart, Save};
+use crate::starts::{ClientConnection, LogRanges};
 use crate::transaction::{
     ConnectionNumber, DescribedTransaction, MarkerConfirmation, TransactionFilter,
     TransactionOutcome, TransactionRequest,
@@ -263,6 +264,8 @@ pub struct FetchOffsets {
     /// Whether the client takes all topics of one name for the same topic, as Kafka's clients do.
     /// In a topic that has replaced another topic, its group then begins at offset 0.
     pub follows_names: bool,
+    /// `None` until the shard has [asked for them](ShardResponse::NeedsLogRanges).
+    pub log_ranges: Option<LogRanges>,
 }
 
 /// The committed offset of a group in one partition.
@@ -287,6 +290,11 @@ impl CommittedOffset {
         metadata: String::new(),
         commit_time: TimestampMs::NONE,
     };
+
+    /// Whether it is an [empty entry](crate::offsets) instead of a commit.
+    pub(crate) fn is_empty_entry(&self) -> bool {
+        self.offset == Offset::NONE && self.leader_epoch == LeaderEpoch::UNCHECKED
+    }
 }
 
 /// Deletes committed offsets.
@@ -294,6 +302,15 @@ impl CommittedOffset {
 pub struct DeleteOffsets {
     pub group: String,
     pub partitions: Vec<TopicPartition>,
+}
+
+/// A group that may be deleted to make room. The lowest value goes first.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct EvictableGroup {
+    /// False if the group has run only once.
+    pub is_established: bool,
+    pub unused_since: TimestampMs,
+    pub group: Arc<str>,
 }
 
 /// One group in a list.
@@ -444,6 +461,12 @@ pub enum Request {
     /// A request of this user. Its group or transactional id counts for the user, unless it counts
     /// for another user already.
     OfUser(Arc<str>, Box<Self>),
+    /// A request that has come over this connection.
+    OverConnection(ClientConnection, Box<Self>),
+    /// Finds the group that would make room for a new group of this user.
+    FindEvictable(Option<Arc<str>>),
+    /// Deletes that group, unless it was used meanwhile.
+    Evict(Option<Arc<str>>, EvictableGroup),
 }
 
 impl Request {
@@ -467,6 +490,43 @@ impl Request {
         }
     }
 
+    /// Names the connection of a request that shows, or depends on, which connection a member uses.
+    #[must_use]
+    pub fn sent_over(self, connection: impl FnOnce() -> ClientConnection) -> Self {
+        match self {
+            Self::Heartbeat(_)
+            | Self::Join(_)
+            | Self::Sync(_)
+            | Self::ClassicHeartbeat(_)
+            | Self::FetchOffsets(_) => Self::OverConnection(connection(), Box::new(self)),
+            Self::OfUser(user, request) => {
+                Self::OfUser(user, Box::new(request.sent_over(connection)))
+            }
+            _ => self,
+        }
+    }
+
+    /// The request without its user and its connection.
+    pub fn bare(&self) -> &Self {
+        match self {
+            Self::OfUser(_, request) | Self::OverConnection(_, request) => request.bare(),
+            _ => self,
+        }
+    }
+
+    /// Whether the request creates its group if that does not exist.
+    pub fn may_create_group(&self) -> bool {
+        match self.bare() {
+            Self::Heartbeat(beat) | Self::QueueHeartbeat(beat, _) => {
+                beat.epoch == MemberEpoch::JOIN
+            }
+            Self::Commit(commit) => commit.member.is_empty(),
+            Self::CommitInTransaction(request) => request.commit.member.is_empty(),
+            Self::Join(_) | Self::StartQueue(..) | Self::CopyOffsets(_) => true,
+            _ => false,
+        }
+    }
+
     /// The group or the transactional id of the request; empty if it concerns the whole shard.
     pub fn shard_key(&self) -> &str {
         match self {
@@ -487,8 +547,10 @@ impl Request {
             | Self::Transaction(name, _) => name,
             Self::DeleteOffsets(delete) => &delete.group,
             Self::CommitInTransaction(request) => &request.commit.group,
-            Self::OfUser(_, request) => request.shard_key(),
+            Self::OfUser(_, request) | Self::OverConnection(_, request) => request.shard_key(),
+            Self::Evict(_, evictable) => &evictable.group,
             Self::List(_)
+            | Self::FindEvictable(_)
             | Self::ListTransactions(_)
             | Self::CheckOrphans(_)
             | Self::Confirm(_)
@@ -514,10 +576,7 @@ impl Request {
 
     /// Whether the response waits for other members, up to the timeouts that they have chosen.
     pub fn has_own_deadline(&self) -> bool {
-        match self {
-            Self::OfUser(_, request) => request.has_own_deadline(),
-            other => matches!(other, Self::Join(_) | Self::Sync(_)),
-        }
+        matches!(self.bare(), Self::Join(_) | Self::Sync(_))
     }
 }
 
@@ -542,6 +601,9 @@ pub enum ShardResponse {
     /// The response to commits and to deletions of offsets.
     Done(Each<()>),
     Offsets(Each<CommittedOffset>),
+    /// A member has asked for offsets. The request must be repeated with the ranges of these logs.
+    NeedsLogRanges(Vec<TopicPartition>),
+    Evictable(Option<EvictableGroup>),
     Described(Box<DescribedGroup>),
     Deleted,
     Listed(Vec<ListedGroup>),

@@ -13,6 +13,7 @@ use crate::error::GroupError;
 use crate::group::new_consumer_group;
 use crate::member::Member;
 use crate::membership::{self, EpochClaim, Fenced};
+use crate::notices::Notices;
 use crate::options::{GroupContext, TopicChanges};
 use crate::pattern::Matched;
 use crate::record::{Name, ShardRecord};
@@ -20,7 +21,9 @@ use crate::request::{GroupState, Heartbeat, PendingId, ShardResponse};
 use crate::state::Groups;
 use crate::stored::StoredGroup;
 use crate::transaction::{Markers, TransactionDecision};
-use crate::{classic, former_topics, offsets, queue, rebalance, replaced_topics, subscription};
+use crate::{
+    classic, former_topics, offsets, queue, rebalance, replaced_topics, starts, subscription,
+};
 
 /// The result of a round. It must be discarded if the groups have a [violation](Groups::violation).
 #[derive(Debug, Default)]
@@ -37,6 +40,7 @@ pub struct Round {
     pub fenced: Vec<Fenced>,
     /// The groups in which offsets have expired by age.
     pub expired: BTreeSet<Name>,
+    pub notices: Notices,
     /// The markers to send, under the same condition as the responses: then even a deposed
     /// coordinator sends true markers.
     pub markers: Vec<Markers>,
@@ -86,7 +90,8 @@ impl Groups {
 
     fn take_round(&mut self) -> Round {
         let records = self.take_written();
-        Round { records, completed: self.pending.take_completed(), ..Round::default() }
+        let notices = std::mem::take(&mut self.notices);
+        Round { records, notices, completed: self.pending.take_completed(), ..Round::default() }
     }
 
     /// Expires sessions. All requests received up to `processed_until` were processed, so sessions
@@ -118,10 +123,9 @@ impl Groups {
         let mut expired = BTreeSet::new();
         // Outdated metadata may lack a topic, or not show that a topic is in the trash.
         if context.has_current_lease {
-            if let Some(time) = context.expiry_time() {
-                expired = offsets::expire_offsets(self, context, time);
-            }
+            expired = offsets::expire_offsets(self, context);
             offsets::expire_topics(self, context);
+            starts::follow_all_subscriptions(self, context);
         }
         queue::follow_all_topic_names(self, context);
         self.check_totals();

@@ -18,9 +18,10 @@ use crate::record::{Name, ShardRecord};
 use crate::request::{Heartbeat, PendingId, Request, ShardResponse};
 use crate::round::{Round, RoundStep};
 use crate::shares::{ShareKind, UserCounts};
+use crate::starts::{self, LogRanges};
 use crate::state::Groups;
 use crate::transaction::{TransactionError, TransactionFigures, TransactionOptions, Transactions};
-use crate::{classic, copied_offsets, merged_topics, offsets, pending_offsets, queue};
+use crate::{classic, copied_offsets, eviction, merged_topics, offsets, pending_offsets, queue};
 
 /// The state of a shard. Its driver writes the records of each [`Round`], and sends the responses
 /// and markers once those records and all earlier records are committed.
@@ -79,6 +80,15 @@ impl ShardState {
                 queue::export(groups, context, &name).map(ShardResponse::Exported)
             }
             Request::OfUser(user, request) => return self.begin_for(user, *request, context),
+            Request::OverConnection(connection, request) => {
+                let connection = Some(&connection);
+                return self.begin(*request, &GroupContext { connection, ..*context });
+            }
+            Request::FindEvictable(user) => {
+                Ok(ShardResponse::Evictable(eviction::find(groups, context, user.as_ref())))
+            }
+            Request::Evict(user, found) => eviction::evict(groups, context, user.as_ref(), found)
+                .map(|()| ShardResponse::Deleted),
             Request::Describe(name) => return RoundStep::Describe(name),
             Request::List(states) => return RoundStep::List(states),
             Request::Join(join) if groups.table.takes_guests(&join.group) => {
@@ -107,9 +117,7 @@ impl ShardState {
             Request::MergeGroup(merge) => {
                 merged_topics::merge(groups, context, &merge).map(ShardResponse::InMerge)
             }
-            Request::FetchOffsets(fetch) => {
-                offsets::fetch(groups, context, &fetch).map(ShardResponse::Offsets)
-            }
+            Request::FetchOffsets(fetch) => offsets::fetch(groups, context, &fetch),
             Request::Delete(name) => {
                 offsets::delete_group(groups, context, &name).map(|()| ShardResponse::Deleted)
             }
@@ -182,6 +190,17 @@ impl ShardState {
         self.groups.topics_changed(changes, context)
     }
 
+    /// Takes the log ranges that a round has [wanted](crate::Notices::wanted_ranges) for a group.
+    pub fn note_log_ranges(
+        &mut self,
+        group: &Name,
+        ranges: &LogRanges,
+        context: &GroupContext<'_>,
+    ) -> Round {
+        starts::note_log_ranges(&mut self.groups, group, ranges);
+        self.groups.finish_round(context)
+    }
+
     /// Deletes expired offsets, transactional ids and last markers. Checks the whole shard, so call
     /// it rarely.
     pub fn clean(&mut self, context: &GroupContext<'_>) -> Round {
@@ -239,7 +258,9 @@ impl ShardState {
     /// driver must not process two such requests in parallel, or both could take the last place.
     pub fn may_grow_by(&self, request: &Request) -> bool {
         match request {
-            Request::OfUser(_, request) => self.may_grow_by(request),
+            Request::OfUser(_, request) | Request::OverConnection(_, request) => {
+                self.may_grow_by(request)
+            }
             Request::Heartbeat(beat) | Request::QueueHeartbeat(beat, _) => {
                 beat.epoch == MemberEpoch::JOIN
             }
@@ -262,6 +283,8 @@ impl ShardState {
             | Request::Delete(_)
             | Request::DeleteOffsets(_)
             | Request::List(_)
+            | Request::FindEvictable(_)
+            | Request::Evict(..)
             | Request::ListTransactions(_)
             | Request::CheckOrphans(_)
             | Request::Confirm(_)

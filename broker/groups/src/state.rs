@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use thalweg_protocol::{MemberEpoch, TimestampMs, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, MemberEpoch, TimestampMs, TopicPartition};
 use thalweg_runtime::Monotonic;
 use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_safeguards::invariants::Violation;
@@ -17,6 +17,7 @@ use crate::error::GroupError;
 use crate::group::{Group, new_consumer_group};
 use crate::invariants::{check_invariants, compare_totals};
 use crate::member::Member;
+use crate::notices::Notices;
 use crate::options::{GroupContext, GroupOptions};
 use crate::pattern::Patterns;
 use crate::pending::PendingRequests;
@@ -25,7 +26,11 @@ use crate::queue::Save;
 use crate::record::{Name, ShardRecord};
 use crate::request::CommittedOffset;
 use crate::shares::{Creators, ShareKind};
+use crate::starts::{Start, TopicSubscription};
 use crate::table::GroupTable;
+
+/// A group that still commits after this time is no throwaway group, even in its first run.
+const FIRST_RUN_MS_MAX: i64 = 60 * 60 * 1_000;
 
 #[derive(Debug)]
 pub struct Groups {
@@ -42,6 +47,7 @@ pub struct Groups {
     pub(crate) dirty: BTreeSet<Name>,
     /// The records of the round so far.
     written: Vec<ShardRecord>,
+    pub(crate) notices: Notices,
     pub(crate) patterns: Patterns,
     pub(crate) pending_offsets: PendingOffsets,
     /// Whether the round has a response that a deposed coordinator must not send.
@@ -61,6 +67,7 @@ impl Groups {
             processed_until: Monotonic::ZERO,
             dirty: BTreeSet::new(),
             written: Vec::new(),
+            notices: Notices::default(),
             patterns: Patterns::default(),
             pending_offsets: PendingOffsets::default(),
             needs_barrier: false,
@@ -264,13 +271,95 @@ impl Groups {
         if self.table.get(name).is_some_and(returns) {
             self.write(ShardRecord::Departure(Arc::clone(name), topic_partition.topic, None));
         }
+        let is_first =
+            self.table.get(name).is_some_and(|it| it.offsets.is_empty() && !it.is_queue());
+        if is_first && context.has_safe_defaults && offset.leader_epoch != LeaderEpoch::COPIED {
+            self.write(ShardRecord::FirstRun(Arc::clone(name), Some(context.wall)));
+        }
         self.write(ShardRecord::Offset(Arc::clone(name), topic_partition, Some(offset)));
+        self.complete_commit(name, topic_partition, context);
         self.table.offset_topics.remember_name(topic_partition.topic, context.topics);
         match self.table.get_mut(name) {
             // A queue makes progress by its saves, and not by its creation or a reset.
             Some(group) if group.is_queue() => group.figures.commits += 1,
             Some(group) => group.figures.committed(1, context.now),
             None => {}
+        }
+    }
+
+    /// Ends the facts that a commit has made outdated.
+    fn complete_commit(
+        &mut self,
+        name: &Name,
+        topic_partition: TopicPartition,
+        context: &GroupContext<'_>,
+    ) {
+        let Some(group) = self.table.get_mut(name).filter(|it| !it.is_queue()) else { return };
+        group.reported_losses.remove(&topic_partition);
+        let has_start = group.starts.contains_key(&topic_partition);
+        let is_long = |first: TimestampMs| context.wall.since(first) > FIRST_RUN_MS_MAX;
+        let is_long_run = group.first_commit_time.is_some_and(is_long);
+        // Without members, only commits show which topics a group reads.
+        let is_unknown = |topic: &str| !group.subscriptions.contains_key(topic);
+        if context.has_safe_defaults
+            && group.is_empty()
+            && context.topics.name_of(topic_partition.topic).is_some_and(is_unknown)
+        {
+            self.dirty.insert(Arc::clone(name));
+        }
+        if has_start {
+            self.write_start(name, topic_partition, None);
+        }
+        if is_long_run {
+            self.end_first_run(name);
+        }
+    }
+
+    pub(crate) fn end_first_run(&mut self, name: &Name) {
+        if self.table.get(name).is_some_and(|group| group.first_commit_time.is_some()) {
+            self.write(ShardRecord::FirstRun(Arc::clone(name), None));
+        }
+    }
+
+    /// Replaces the start in a partition, unless it is equal.
+    pub(crate) fn write_start(
+        &mut self,
+        name: &Name,
+        topic_partition: TopicPartition,
+        start: Option<Start>,
+    ) {
+        let Some(group) = self.table.get_mut(name) else { return };
+        if start.is_none() {
+            group.start_users.remove(&topic_partition);
+        }
+        if group.starts.get(&topic_partition).copied() != start {
+            self.write(ShardRecord::Start(Arc::clone(name), topic_partition, start));
+        }
+    }
+
+    /// Replaces the subscription to a topic, unless it is equal.
+    pub(crate) fn write_subscription(
+        &mut self,
+        name: &Name,
+        topic: Name,
+        subscription: Option<TopicSubscription>,
+    ) {
+        let stored = self.table.get(name).and_then(|group| group.subscriptions.get(&topic));
+        if stored.copied() != subscription {
+            self.write(ShardRecord::Subscription(Arc::clone(name), topic, subscription));
+        }
+    }
+
+    /// Deletes all starts and subscriptions of a group.
+    pub(crate) fn forget_starts(&mut self, name: &Name) {
+        let Some(group) = self.table.get(name) else { return };
+        let starts: Vec<TopicPartition> = group.starts.keys().copied().collect();
+        let topics: Vec<Name> = group.subscriptions.keys().cloned().collect();
+        for topic_partition in starts {
+            self.write_start(name, topic_partition, None);
+        }
+        for topic in topics {
+            self.write_subscription(name, topic, None);
         }
     }
 
@@ -295,6 +384,7 @@ impl Groups {
     pub(crate) fn forget_offset(&mut self, name: &Name, topic_partition: TopicPartition) {
         self.write_pending(name, topic_partition, Vec::new());
         self.forget_saves(name, topic_partition);
+        self.write_start(name, topic_partition, None);
         let known =
             self.table.get(name).is_some_and(|group| group.offsets.contains_key(&topic_partition));
         if known {
@@ -347,6 +437,8 @@ impl Groups {
 
     /// Removes a group without members and offsets.
     pub(crate) fn forget_group(&mut self, name: &Name) {
+        self.forget_starts(name);
+        self.end_first_run(name);
         let departures = self.table.get(name).map(|group| group.departures.clone());
         for topic in departures.unwrap_or_default().into_keys() {
             self.write(ShardRecord::Departure(Arc::clone(name), topic, None));

@@ -56,9 +56,9 @@ impl Subscribed {
         self.entries.keys().filter_map(|subscription| subscription.pattern.as_deref()).collect()
     }
 
-    /// Whether a subscription has this name, even if no topic has it.
-    pub(crate) fn has_name(&self, name: &str) -> bool {
-        self.entries.keys().flat_map(|subscription| &subscription.names).any(|it| it == name)
+    /// The names in all subscriptions, even if no topic has them. A name may be repeated.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.entries.keys().flat_map(|subscription| &subscription.names).map(String::as_str)
     }
 
     /// Moves a member from one subscription to another.

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, HashMap, hash_map};
 use std::sync::Arc;
 
-use thalweg_protocol::{MemberEpoch, TimestampMs, TopicId, TopicPartition};
+use thalweg_protocol::{MemberEpoch, TopicPartition};
 
 use crate::classic::ClassicMember;
 use crate::group::Group;
@@ -71,6 +71,7 @@ impl GroupTable {
     }
 
     /// Applies a record, if it belongs to a group.
+    #[expect(clippy::too_many_lines, reason = "a flat table")]
     pub(crate) fn replay(&mut self, record: ShardRecord) {
         match record {
             ShardRecord::Offset(group, topic_partition, value) => {
@@ -131,8 +132,26 @@ impl GroupTable {
             ShardRecord::Save(group, topic_partition, slot, save) => {
                 self.replay_save(group, topic_partition, slot, save);
             }
-            ShardRecord::QueueTopic(group, topic, id) => self.replay_topic_name(group, topic, id),
-            ShardRecord::Departure(group, topic, time) => self.replay_departure(group, topic, time),
+            ShardRecord::QueueTopic(group, topic, id) => {
+                self.replay_entry(group, topic, id, |group| &mut group.topic_names);
+            }
+            ShardRecord::Departure(group, topic, time) => {
+                self.replay_entry(group, topic, time, |group| &mut group.departures);
+            }
+            ShardRecord::Subscription(group, topic, value) => {
+                self.replay_entry(group, topic, value, |group| &mut group.subscriptions);
+            }
+            ShardRecord::Start(group, topic_partition, value) => {
+                self.replay_entry(group, topic_partition, value, |group| &mut group.starts);
+            }
+            ShardRecord::FirstRun(name, Some(time)) => {
+                self.group(name).first_commit_time = Some(time);
+            }
+            ShardRecord::FirstRun(name, None) => {
+                if let Some(group) = self.groups.get_mut(&name) {
+                    group.first_commit_time = None;
+                }
+            }
             ShardRecord::PendingOffsets(..)
             | ShardRecord::LastMarker(..)
             | ShardRecord::GroupCreator(..)
@@ -236,19 +255,18 @@ impl GroupTable {
         }
     }
 
-    fn replay_topic_name(&mut self, name: Name, topic: Name, id: Option<TopicId>) {
-        if let Some(id) = id {
-            self.group(name).topic_names.insert(topic, id);
+    /// Sets or removes an entry in one of a group's maps.
+    fn replay_entry<K: Ord, V>(
+        &mut self,
+        name: Name,
+        key: K,
+        value: Option<V>,
+        map: fn(&mut Group) -> &mut BTreeMap<K, V>,
+    ) {
+        if let Some(value) = value {
+            map(self.group(name)).insert(key, value);
         } else if let Some(group) = self.groups.get_mut(&name) {
-            group.topic_names.remove(&topic);
-        }
-    }
-
-    fn replay_departure(&mut self, name: Name, topic: TopicId, time: Option<TimestampMs>) {
-        if let Some(time) = time {
-            self.group(name).departures.insert(topic, time);
-        } else if let Some(group) = self.groups.get_mut(&name) {
-            group.departures.remove(&topic);
+            map(group).remove(&key);
         }
     }
 
@@ -283,6 +301,19 @@ impl GroupTable {
             }
             for (topic, time) in &group.departures {
                 records.push(ShardRecord::Departure(name(), *topic, Some(*time)));
+            }
+            for (topic, subscription) in &group.subscriptions {
+                records.push(ShardRecord::Subscription(
+                    name(),
+                    Arc::clone(topic),
+                    Some(*subscription),
+                ));
+            }
+            for (topic_partition, start) in &group.starts {
+                records.push(ShardRecord::Start(name(), *topic_partition, Some(*start)));
+            }
+            if group.first_commit_time.is_some() {
+                records.push(ShardRecord::FirstRun(name(), group.first_commit_time));
             }
             for (topic, id) in &group.topic_names {
                 records.push(ShardRecord::QueueTopic(name(), Arc::clone(topic), Some(*id)));

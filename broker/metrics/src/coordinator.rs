@@ -24,6 +24,10 @@ declare_metrics! {
             "Duration of the last load of a partition of `__consumer_offsets`.";
         pub fenced: Counter = "thalweg_group_fenced_members_total", Count, [],
             "Members that were removed: their session expired, their client joined anew, or they did not release a partition in time.";
+        pub missed_offsets: Counter = "thalweg_group_missed_offsets_total", Count, [],
+            "Offsets that members have passed over, because they were deleted before their group committed them. The log names the groups.";
+        pub evicted: Counter = "thalweg_group_evictions_total", Count, [],
+            "Unused groups that were deleted to make room for new groups, at `groups.groups_max`.";
     } with {
         pub transactions: TransactionMetrics,
         pub queues: QueueMetrics,

@@ -39,11 +39,11 @@ declare_metrics! {
         unknown: Gauge = "thalweg_group_lag_unknown_partitions", Count, ["group"],
             "Partitions that the group reads and whose lag is unknown: their leader does not answer.";
         deleted: Gauge = "thalweg_group_deleted_unread_records", Count, ["group"],
-            "Offsets that were deleted before the group read them, until it commits newer offsets.";
+            "Offsets that were deleted before the group committed them, until it commits newer offsets.";
         beyond_end: Gauge = "thalweg_group_beyond_end_partitions", Count, ["group"],
             "Partitions in which the group's committed offset is beyond the end of the log.";
         held: Gauge = "thalweg_group_held_records", Count, ["group"],
-            "The group's lag in the partitions where it has read up to an open transaction.";
+            "The group's lag in the partitions where it has committed up to an open transaction.";
         lag_sum: Gauge = "thalweg_group_lag_sum_records", Count, ["group"],
             "The group's lag in all partitions together, also in those that have no series.";
         lag_max: Gauge = "thalweg_group_lag_max_seconds", Seconds, ["group"],

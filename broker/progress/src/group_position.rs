@@ -8,7 +8,13 @@
 //!                       ^ end of the stable records
 //! ```
 
+use std::time::Duration;
+
 use thalweg_protocol::Offset;
+
+/// After this time without a member and without a commit, a group leaves the metrics and the
+/// default lists, and may be deleted to make room for a new group.
+pub const LONG_UNUSED: Duration = Duration::from_hours(7 * 24);
 
 /// The committed offset of a group, and the ends of the log. Unknown offsets are [`Offset::NONE`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

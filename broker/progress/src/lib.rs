@@ -10,7 +10,7 @@ mod queue_format;
 mod queue_progress;
 mod time_of_delivery;
 
-pub use group_position::GroupPosition;
+pub use group_position::{GroupPosition, LONG_UNUSED};
 pub use queue_format::{ExportHeader, Preamble, SUMMARY_MARK, ScanState};
 pub use queue_progress::{
     QUEUE_LOOK_AHEAD, QueueFigures, QueueProgress, QueueSummary, SavedProgress,

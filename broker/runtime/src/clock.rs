@@ -12,8 +12,6 @@ use rustix::time::clock_gettime;
 use thalweg_protocol::TimestampMs;
 use thalweg_safeguards::{MutexExt, staged};
 
-use crate::long_stops::LongStops;
-
 use crate::system::BOOT_CLOCK;
 
 /// A monotonic time, counted from a start that differs between processes.
@@ -91,11 +89,6 @@ pub trait Clock: Debug + Send + Sync + 'static {
     /// The wall-clock time, unless it may be wrong. Only this time may lower stamps of the future.
     fn trusted_time(&self) -> Option<TimestampMs> {
         Some(self.wall())
-    }
-
-    /// The long stops before this start of a single broker. Empty in a cluster.
-    fn long_stops(&self) -> LongStops {
-        LongStops::default()
     }
 }
 

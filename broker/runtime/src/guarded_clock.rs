@@ -1,7 +1,7 @@
 //! The clock of a running broker: the machine's clock, held against [`ClockTrust`] at each use.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_protocol::TimestampMs;
@@ -12,7 +12,6 @@ use crate::clock::{Clock, Monotonic};
 use crate::clock_trust::{
     ClockDistrust, ClockSample, ClockTrust, PeerTimes, Stamping, StoredClock,
 };
-use crate::long_stops::LongStops;
 
 /// A thread that was stopped for longer between its readings of the two clocks reads them again.
 const SAMPLE_MAX: Duration = Duration::from_millis(100);
@@ -27,7 +26,6 @@ pub struct GuardedClock {
     /// A copy of the state's [`Stamping`], so that appends take no lock.
     reference_ms: AtomicI64,
     is_outvoted: AtomicBool,
-    long_stops: OnceLock<LongStops>,
 }
 
 impl GuardedClock {
@@ -39,13 +37,7 @@ impl GuardedClock {
             trust: Mutex::new(trust),
             reference_ms: AtomicI64::new(reference_ms),
             is_outvoted: AtomicBool::new(is_outvoted),
-            long_stops: OnceLock::new(),
         }
-    }
-
-    /// Remembers the [long stops](Clock::long_stops). Only the first call counts.
-    pub fn note_long_stops(&self, stops: LongStops) {
-        self.long_stops.get_or_init(|| stops);
     }
 
     /// Why the wall clock may be wrong at this moment.
@@ -112,10 +104,6 @@ impl Clock for GuardedClock {
         let wall = self.machine.wall();
         let now = self.machine.uptime();
         Stamping { reference_ms, is_outvoted }.stamp(ClockSample { now, wall })
-    }
-
-    fn long_stops(&self) -> LongStops {
-        self.long_stops.get().cloned().unwrap_or_default()
     }
 
     fn expiry_time(&self) -> Option<TimestampMs> {

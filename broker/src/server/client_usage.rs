@@ -70,6 +70,12 @@ impl ClientUsage {
         self.origin.user.as_ref()
     }
 
+    /// Whether programs with this library commit their position if they find no offset, as Spring
+    /// and Thalweg's own client do.
+    pub(super) fn commits_first_position(&self) -> bool {
+        self.kafka_requests.is_none() || self.origin.library.starts_with("apache-kafka-java/")
+    }
+
     /// The connection has a session. It is listed with the request that has led to the session.
     pub(super) fn admitted(&mut self, session: &LoginSession) {
         if self.awaits_user {

@@ -7,7 +7,6 @@
 //! other clock is *trusted*.
 
 mod file;
-mod long_stops_file;
 mod schedule;
 
 use std::mem::discriminant;
@@ -20,8 +19,8 @@ use thalweg_metrics::HealthMetrics;
 use thalweg_problems::{ProblemKind, Readiness};
 use thalweg_protocol::{BrokerId, TimestampMs};
 use thalweg_runtime::{
-    CLOCK_DIFFERENCE_MAX, Clock, ClockDistrust, GuardedClock, LongStop, Monotonic, PeerTime,
-    PeerTimes, run_blocking,
+    CLOCK_DIFFERENCE_MAX, Clock, ClockDistrust, GuardedClock, Monotonic, PeerTime, PeerTimes,
+    run_blocking,
 };
 use thalweg_safeguards::MutexExt;
 use thalweg_storage::LogDir;
@@ -140,14 +139,10 @@ impl ClockWatch {
         times
     }
 
-    /// Notes how long a single broker was stopped, before the state is saved again. Blocks on the
-    /// disk.
+    /// Logs how long a single broker was stopped. Call it before the state is saved again.
     pub(super) fn note_restart(&self) {
-        let ClockWatchOptions { clock, dir, .. } = &self.options;
-        let Some(now) = clock.expiry_time() else { return };
-        let stopped = self.file.stored().map_or(now, |stored| stored.reference);
-        log_long_stop(stopped, now);
-        clock.note_long_stops(long_stops_file::add_restart(dir, stopped, now));
+        let Some(now) = self.options.clock.expiry_time() else { return };
+        log_long_stop(self.file.stored().map_or(now, |stored| stored.reference), now);
     }
 
     /// Asks all brokers, unless the clock is trusted, the schedule allows a shortcut, and the
@@ -250,10 +245,10 @@ impl ClockWatch {
 /// stops are usual, so this is no warning.
 fn log_long_stop(stopped: TimestampMs, started: TimestampMs) {
     let minutes = started.since(stopped) / 60_000;
-    if LongStop::between(stopped, started).is_some() {
+    if minutes >= 60 {
         tracing::info!(
             "the clock has advanced by {} h since this broker last ran; that time counts for \
-             the retention of records",
+             retention",
             minutes / 60
         );
     } else if minutes > 0 {

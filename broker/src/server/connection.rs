@@ -56,6 +56,7 @@ use super::closed::Closed;
 use super::handshake::{Opened, Peer};
 use super::listener_context::ListenerContext;
 use super::requests::RequestCounts;
+use super::waiting_consumers::WaitingConsumers;
 use crate::frontend::{ConnectionCodec, ExchangeProgress};
 
 /// After requests of this many bytes in a row, other connections get their turn.
@@ -103,6 +104,9 @@ pub(super) struct Connection {
     throttling: Throttling,
     peer: Peer,
     client: Arc<ClientInfo>,
+    /// `None` once the connection has served other work than a group.
+    consumer_since: Option<Monotonic>,
+    waiting_consumers: Arc<WaitingConsumers>,
     /// `None` for another broker, and on a broker without security.
     login: Option<Box<Login>>,
     /// Those of an anonymous client until the login, which lets no request use them.
@@ -154,6 +158,8 @@ impl Connection {
             principal: principal.unwrap_or(Principal::Anonymous),
             ..identity.clone()
         };
+        let connected_since =
+            listener.waiting_consumers.connected_since(&client, listener.clock.now());
         let inactivity = Inactivity::new(Arc::clone(&limits), codec.reads_when_asked());
         Self {
             number: ConnectionNumber(NEXT_NUMBER.fetch_add(1, Ordering::Relaxed)),
@@ -174,6 +180,8 @@ impl Connection {
             inactivity,
             throttling: Throttling::new(&service, &debtor),
             peer,
+            consumer_since: Some(connected_since),
+            waiting_consumers: Arc::clone(&listener.waiting_consumers),
             client: Arc::new(client),
             login,
             is_confidential,
@@ -213,6 +221,9 @@ impl Connection {
             }
             Err(closed) = self.run(stop) => closed,
         };
+        if let (Closed::Idle(_), Some(since)) = (&closed, self.consumer_since) {
+            self.waiting_consumers.note_idle(&self.client, since, self.clock.now());
+        }
         self.stream.close();
         closed
     }

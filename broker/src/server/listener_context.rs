@@ -20,6 +20,7 @@ use super::login_policy::LoginPolicy;
 use super::peers::BrokerAccess;
 use super::requests::RequestCounts;
 use super::tls::TlsAcceptor;
+use super::waiting_consumers::WaitingConsumers;
 use crate::frontend::ShareSessions;
 
 /// The parts of the broker that connections of one listener use.
@@ -44,6 +45,7 @@ pub(super) struct ListenerContext {
     /// Limits the log lines about connections that end badly.
     pub(super) log_limiter: Arc<LogRateLimiter>,
     pub(super) requests: Arc<RequestCounts>,
+    pub(super) waiting_consumers: Arc<WaitingConsumers>,
     /// The runtime for data connections.
     pub(super) data: Handle,
     /// The runtime for calls between brokers.

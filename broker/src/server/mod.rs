@@ -47,6 +47,7 @@ mod requests;
 mod start;
 mod stop;
 mod tls;
+mod waiting_consumers;
 
 pub use admin_http::{HttpCaller, HttpRefusal, HttpUser};
 pub use http_api::{HttpApi, HttpPort};

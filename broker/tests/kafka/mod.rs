@@ -37,6 +37,7 @@ mod sequences;
 mod sessions;
 mod several_brokers;
 mod share;
+mod starts;
 mod timestamps;
 mod topic_ids;
 mod transactions;

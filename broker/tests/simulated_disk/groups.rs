@@ -60,6 +60,7 @@ fn loading_shard_never_reports_no_offset_unless_defective() {
                 partitions: None,
                 requires_stable: false,
                 follows_names: false,
+                log_ranges: None,
             };
             let answer = coordinator.ask(Request::FetchOffsets(fetch), TIMEOUT).await;
             let is_loading =

@@ -330,7 +330,6 @@ fn checkpoint_name(path: &Path) -> &'static str {
         Some("files") => "checkpoint of the journal's files",
         Some("incoming") => "checkpoint of ordered moves",
         Some("journal") => "journal checkpoint",
-        Some("long-stops") => "checkpoint of long stops",
         Some("lost-frame") => "checkpoint of lost frames",
         Some("metadata") => "metadata checkpoint",
         Some("peers") => "checkpoint of peers",

@@ -69,8 +69,7 @@ async fn check_warns_before_a_disk_refuses_records() {
     until("the warning ends", || !check(&broker).contains("\"disk-")).await;
 }
 
-/// Of two groups from before the holiday, only the group with a short retention expires. The broker
-/// is also off in the night after the holiday.
+/// Of two groups from before the holiday, only the group with a retention expires.
 #[test]
 #[ignore = "slow: runs real processes"]
 fn offsets_outlast_a_holiday_and_their_expiry_is_logged() {
@@ -88,9 +87,6 @@ fn offsets_outlast_a_holiday_and_their_expiry_is_logged() {
         broker.run(&["consume", "logs", "--group", group]).good();
     }
     assert_eq!(broker.stop(), 0);
-
-    shim.shift_clock(9 * 24 * 3600);
-    assert_eq!(Broker::start_set(&data, &[], &variables).stop(), 0);
 
     shim.shift_clock(10 * 24 * 3600);
     let settings =

@@ -68,6 +68,7 @@ impl KafkaSetting {
             (SettingType::Int, Ok(number @ 0..)) => {
                 (number / row.conversion.factor()).min(i64::from(i32::MAX)).to_string()
             }
+            (SettingType::Int, _) if value == "never" => i32::MAX.to_string(),
             // A rate that is not set has no fixed limit, which Kafka writes as the largest number.
             (SettingType::Double, _) if value.is_empty() => "1.7976931348623157E308".to_owned(),
             _ => value.to_owned(),
@@ -202,7 +203,7 @@ mod tests {
         let mut config = BrokerConfig { data_dirs, rack, ..BrokerConfig::default() };
         config.limits.fetch_bytes_max = ByteSize::new(1_234_567);
         config.groups.initial_delay_ms = Millis::new(61_001);
-        config.groups.offsets_retention_ms = Millis::hours(2);
+        config.groups.offsets_retention_ms = Some(Millis::hours(2));
         for (name, expected) in [
             ("node.id", "1"),
             ("log.dirs", "/a,/b c"),

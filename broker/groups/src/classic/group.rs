@@ -16,6 +16,7 @@ use super::rebalance::preferred_protocol;
 use super::request::{Joined, JoinedMember, SyncGroup, Synced};
 use super::state::{Classic, ClassicMember};
 use super::stored::StoredClassicMember;
+use crate::client_info::ClientInfo;
 use crate::error::GroupError;
 use crate::group::Group;
 use crate::options::{ClusterTopics, GroupContext};
@@ -110,12 +111,66 @@ impl Group {
         Some(classic.chain(self.subscribed.topics().keys().copied()).collect())
     }
 
+    /// The names to which each classic consumer subscribes, including those that are joining.
+    pub(crate) fn classic_subscriptions(&self) -> impl Iterator<Item = (&Name, BTreeSet<String>)> {
+        let consumers = self.classic.newest().filter(|_| self.is_consumer());
+        consumers.filter_map(|(id, stored)| {
+            Some((id, subscribed_topics(&stored.protocols.first()?.subscription)?))
+        })
+    }
+
+    /// The names to which members of either protocol subscribe, even if no topic has them, and the
+    /// topics that their patterns match.
+    pub(crate) fn subscribed_names(&self, topics: &dyn ClusterTopics) -> BTreeSet<String> {
+        let matched = self.subscribed.topics().keys().filter_map(|id| topics.name_of(*id));
+        let classic = self.classic_subscriptions().flat_map(|(_, names)| names);
+        self.subscribed.names().chain(matched).map(str::to_owned).chain(classic).collect()
+    }
+
+    pub(crate) fn has_one_joiner_alone(&self) -> bool {
+        self.classic.count_max() == 1
+    }
+
+    /// Forgets the connections of clients that are no longer members. Call it between rebalances.
+    pub(crate) fn forget_former_connections(&mut self) {
+        let Self { connections, members, classic, .. } = self;
+        connections.retain(|id, _| members.contains_key(id) || classic.members.contains_key(id));
+    }
+
+    /// The members of either protocol, with their clients.
+    pub(crate) fn clients(&self) -> impl Iterator<Item = (&Name, &ClientInfo)> {
+        let members = self.members.iter();
+        let members =
+            members.filter_map(|(id, member)| Some((id, &member.stored.as_ref()?.client)));
+        members.chain(self.classic.newest().map(|(id, stored)| (id, &stored.client)))
+    }
+
+    /// The partitions that a member of either protocol was assigned last, each with the generation
+    /// or epoch of that assignment. A cooperative member reads them also during a rebalance.
+    pub(crate) fn assigned_since(
+        &self,
+        id: &Name,
+        topics: &dyn ClusterTopics,
+    ) -> Vec<(TopicPartition, i32)> {
+        if let Some(member) = self.members.get(id) {
+            // An eager guest begins again in each generation, although it remains the owner.
+            let since = |topic_partition| match self.owners.get(&topic_partition) {
+                Some(owner) if !member.is_guest() => (topic_partition, owner.since.get()),
+                _ => (topic_partition, member.current.epoch.get()),
+            };
+            return member.owned().iter().map(since).collect();
+        }
+        let member = self.classic.members.get(id).filter(|_| self.is_consumer());
+        let Some(stored) = member.and_then(|it| it.assignment.as_ref()) else { return Vec::new() };
+        let assigned = assigned_partitions(&stored.assignment).unwrap_or_default();
+        let assigned = existing_partitions(assigned, topics);
+        assigned.iter().map(|topic_partition| (topic_partition, stored.generation.get())).collect()
+    }
+
     /// Whether a member of either protocol is subscribed to this name, even if no topic has it.
     pub(crate) fn is_subscribed_to(&self, name: &str) -> bool {
-        let protocols = self.classic.newest().flat_map(|(_, stored)| &stored.protocols);
-        let mut classic =
-            protocols.filter_map(|protocol| subscribed_topics(&protocol.subscription));
-        self.subscribed.has_name(name) || classic.any(|names| names.contains(name))
+        self.subscribed.names().any(|subscribed| subscribed == name)
+            || self.classic_subscriptions().any(|(_, names)| names.contains(name))
     }
 
     /// The response to the join of a member of the current generation.

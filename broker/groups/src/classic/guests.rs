@@ -34,7 +34,7 @@ use crate::request::{ShardResponse, by_topic};
 use crate::state::Groups;
 use crate::stored::{Current, StoredMember};
 use crate::table::GroupTable;
-use crate::{membership, rebalance};
+use crate::{membership, rebalance, starts};
 
 pub(crate) fn join(
     groups: &mut Groups,
@@ -64,6 +64,7 @@ pub(crate) fn join(
     };
     let protocol = stored.classic_protocols.first().cloned().unwrap_or_default();
     membership::store_member(groups, context, &name, &id, stored);
+    starts::note_connection(groups, context, &name, &id);
     rebalance::settle(groups, context);
     let claimed = existing_partitions(claimed_partitions(subscription), context.topics);
     let generation = reassign(groups, context, &name, &id, &claimed);
@@ -134,6 +135,7 @@ pub(crate) fn sync(
     sync: &SyncGroup,
 ) -> Result<ShardResponse, GroupError> {
     let (name, id) = enter_generation(groups, context, sync.into())?;
+    starts::expect_fetch(groups, context, &name, &id);
     // Otherwise the guest would begin to read, only to stop at its next heartbeat.
     if try_make_classic(groups, context, &name) {
         return Err(rebalancing(&name));

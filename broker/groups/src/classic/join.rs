@@ -19,6 +19,7 @@ use crate::options::GroupContext;
 use crate::pending::Waiter;
 use crate::record::{Name, ShardRecord};
 use crate::request::ShardResponse;
+use crate::starts::note_connection;
 use crate::state::Groups;
 use crate::stored::StoredGroup;
 
@@ -303,6 +304,7 @@ fn enter_rebalance(
     let name: Name = join.group.as_str().into();
     make_classic(groups, &name);
     begin_rebalance(groups, context, &name, &join.protocol_type);
+    note_connection(groups, context, &name, &id);
     let is_new = groups.table.get(&name).is_none_or(|g| !g.classic.members.contains_key(&id));
     let pending = groups.pending.begin(Waiter {
         group: Arc::clone(&name),

@@ -11,6 +11,7 @@ use crate::error::GroupError;
 use crate::limits::{check_named_group, shortened};
 use crate::options::GroupContext;
 use crate::record::Name;
+use crate::starts::note_connection;
 use crate::state::Groups;
 
 /// A member's claim to be in a generation.
@@ -97,6 +98,7 @@ pub(crate) fn enter_generation(
 ) -> Result<(Name, Name), GroupError> {
     let id = identify(groups, claim.group, claim.member, claim.instance)?;
     let name: Name = claim.group.into();
+    note_connection(groups, context, &name, &id);
     if let Some(guest) = groups.member(&name, &id).filter(|member| member.is_guest()) {
         claim.check(GroupEpoch::new(guest.current.epoch.get()))?;
         guest.touch(context.now);

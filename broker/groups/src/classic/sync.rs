@@ -19,6 +19,7 @@ use crate::options::GroupContext;
 use crate::pending::Waiter;
 use crate::record::{Name, ShardRecord};
 use crate::request::{Commit, ShardResponse};
+use crate::starts::expect_fetch;
 use crate::state::Groups;
 
 /// Returns a member's assignment. Pending until the leader has sent it.
@@ -29,6 +30,7 @@ pub(crate) fn sync(
 ) -> Result<ShardResponse, GroupError> {
     check_named_group(&sync.group)?;
     let (name, id) = enter_generation(groups, context, sync.into())?;
+    expect_fetch(groups, context, &name, &id);
     let rebalancing = || GroupError::Rebalancing { group: sync.group.clone() };
     let group = groups.table.get_mut(&name).ok_or_else(rebalancing)?;
     // Check this first, because each former guest knows its own assignor as the group's

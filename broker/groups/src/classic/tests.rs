@@ -69,6 +69,8 @@ const CONTEXT: GroupContext<'static> = GroupContext {
     is_upgraded: true,
     has_queues: true,
     has_maintenance: true,
+    has_safe_defaults: true,
+    connection: None,
 };
 
 fn first_join(number: usize) -> JoinGroup {

@@ -1,6 +1,6 @@
 //! The state of a group and of its logs at one moment.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +21,8 @@ pub struct GroupReaders {
     pub direct_time: Option<TimestampMs>,
     /// The time of the last member or commit; `None` while the group has members.
     pub unused_since: Option<TimestampMs>,
+    /// The partitions without a commit in which a member begins at the log start.
+    pub unread: BTreeSet<TopicPartition>,
 }
 
 impl GroupReaders {
@@ -31,6 +33,7 @@ impl GroupReaders {
         epoch: GroupEpoch::new(0),
         direct_time: None,
         unused_since: None,
+        unread: BTreeSet::new(),
     };
 }
 

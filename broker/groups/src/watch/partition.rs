@@ -190,8 +190,11 @@ pub(super) fn is_held(seen: &ObservedPartition) -> bool {
 }
 
 /// Whether the lag of the position is true. Without an offset, that position is the start of the
-/// log, which counts only if all records are newer than the group's last reader.
+/// log, which counts only if a member would begin there, or if all records are newer than the
+/// group's last reader.
 pub(super) fn is_all_unread(seen: &ObservedPartition, group: &GroupObservation<'_>) -> bool {
     let times = seen.next_time.zip(group.readers.unused_since);
-    seen.has_offset() || times.is_some_and(|(first, unused_since)| first > unused_since)
+    seen.has_offset()
+        || group.readers.unread.contains(&seen.partition)
+        || times.is_some_and(|(first, unused_since)| first > unused_since)
 }

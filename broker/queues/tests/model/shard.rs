@@ -148,6 +148,8 @@ impl Metadata {
             is_upgraded: true,
             has_queues: true,
             has_maintenance: true,
+            has_safe_defaults: true,
+            connection: None,
             uncertainty_ms: Some(0),
         }
     }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_auth::{Principal, Rights};
-use thalweg_groups::{ClientInfo, ConnectionNumber};
+use thalweg_groups::{ClientConnection, ClientInfo, ConnectionNumber};
+use thalweg_runtime::Monotonic;
 use tokio_util::sync::CancellationToken;
 
 use super::append_queue::AppendQueue;
@@ -24,6 +25,10 @@ pub struct Context {
     /// connected again.
     pub connection: ConnectionNumber,
     pub client: Arc<ClientInfo>,
+    /// See [`ClientConnection::consumer_since`].
+    pub consumer_since: Option<Monotonic>,
+    /// See [`ClientConnection::commits_first_position`].
+    pub commits_first_position: bool,
     pub rights: Arc<Rights>,
     /// Counts what the request writes, reads and creates.
     pub meter: ClientMeter,
@@ -47,6 +52,15 @@ pub struct Context {
 }
 
 impl Context {
+    pub(crate) fn client_connection(&self) -> ClientConnection {
+        ClientConnection {
+            number: self.connection,
+            client: Arc::clone(&self.client),
+            consumer_since: self.consumer_since,
+            commits_first_position: self.commits_first_position,
+        }
+    }
+
     /// The name of the client's user; `None` without a login or a certificate.
     pub fn user(&self) -> Option<&str> {
         let principal = &self.rights.identity().principal;

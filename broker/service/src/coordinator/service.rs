@@ -7,6 +7,7 @@ use std::future::Future;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
+use futures_util::future::Either;
 use thalweg_cluster::{Heartbeats, MetadataHandle, OFFSETS_TOPIC, OPERATIONS_SINCE, QUEUES_SINCE};
 use thalweg_config::BrokerConfig;
 use thalweg_groups::{
@@ -28,10 +29,11 @@ use tokio::sync::{Semaphore, broadcast, mpsc};
 use super::calls::{CallShards, Calls};
 use super::counts::ShardTotals;
 use super::error::CoordinatorError;
+use super::eviction::Evictor;
 use super::figures::show_figures;
 use super::follow::{LedShards, follow};
-use super::high_watermarks::HighWatermarks;
 use super::lag::{LagLookup, LagRounds};
+use super::leader_offsets::LeaderOffsets;
 use super::log_ends::AskLogEnds;
 use super::messages::{ShardCall, ShardReply};
 use super::outdated::refresh;
@@ -85,7 +87,7 @@ pub struct Coordinator {
     calls: Calls,
     permits: Permits,
     lag: LagLookup,
-    high_watermarks: HighWatermarks,
+    evictor: Evictor,
 }
 
 /// The groups or transactional ids that are led here, as far as they are available.
@@ -105,13 +107,12 @@ impl Coordinator {
         let clock = Arc::clone(&options.clock);
         let table = Arc::clone(&options.table);
         let metadata = options.metadata.clone();
-        let high_watermarks =
-            HighWatermarks { table: Arc::clone(&table), leaders: Arc::clone(&options.leaders) };
+        let leader_offsets =
+            LeaderOffsets { table: Arc::clone(&table), leaders: Arc::clone(&options.leaders) };
         let lag =
             LagLookup::new(table, options.cache.clone(), metadata, options.leaders, clock, data);
         let (markers, released) = mpsc::channel(RELEASED_MAX);
         let mut groups = GroupOptions::of(&config.groups);
-        groups.long_stops = options.clock.long_stops();
         let memory_share =
             config.memory_limit.and_then(|limit| usize::try_from(limit.bytes() / 16).ok());
         groups.save_bytes_max = groups.save_bytes_max.min(memory_share.unwrap_or(usize::MAX));
@@ -122,6 +123,7 @@ impl Coordinator {
             cleanup_interval: config.groups.cleanup_interval_ms.duration(),
             skip_damage: config.groups.skip_damage,
             table: options.table,
+            leader_offsets,
             metadata: options.metadata,
             lease: options.lease,
             clock: options.clock,
@@ -158,7 +160,8 @@ impl Coordinator {
         let lag_interval = config.groups.lag_interval_ms.duration();
         let rounds = LagRounds::new(lag.clone(), options.series, lag_interval);
         tasks.spawn("group lag", &runtime, show_figures(calls.clone(), rounds, lag_interval));
-        Self { router, permits: Permits::new(calls.clone()), calls, lag, high_watermarks }
+        let evictor = Evictor::new(router.clone());
+        Self { router, permits: Permits::new(calls.clone()), calls, lag, evictor }
     }
 
     /// Queues a request for its shard immediately, so that requests of one connection are processed
@@ -170,7 +173,10 @@ impl Coordinator {
         request: Request,
         timeout: Duration,
     ) -> impl Future<Output = Result<ShardResponse, CoordinatorError>> + Send + use<> {
-        self.router.ask(request, timeout)
+        if self.evictor.may_need_room(&request) {
+            return Either::Right(self.evictor.ask_with_room(request, timeout));
+        }
+        Either::Left(self.router.ask(request, timeout))
     }
 
     /// Like [`Self::ask`], for the description or the export of `group`. Gives the leaders a short
@@ -187,8 +193,8 @@ impl Coordinator {
         async move { refresh(&calls, group, request, first.await?, timeout).await }
     }
 
-    pub(crate) const fn high_watermarks(&self) -> &HighWatermarks {
-        &self.high_watermarks
+    pub(crate) fn leader_offsets(&self) -> &LeaderOffsets {
+        &self.router.options().leader_offsets
     }
 
     /// Adds the lag to the description of a group.

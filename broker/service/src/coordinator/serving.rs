@@ -7,11 +7,14 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use thalweg_cluster::Image;
 use thalweg_groups::{
-    EndReason, GroupCensus, GroupError, PendingId, Request, RestingGroups, Round, SESSION_CHECK,
-    ShardRecord, ShardResponse, ShardState, TransactionDecision, TransactionError,
-    TransactionFigures,
+    EndReason, GroupCensus, GroupError, LogRanges, LostRange, Name, Notices, PendingId, Request,
+    RestingGroups, Round, SESSION_CHECK, ShardRecord, ShardResponse, ShardState,
+    TransactionDecision, TransactionError, TransactionFigures,
 };
 use thalweg_partition::Partition;
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset};
@@ -33,6 +36,10 @@ use super::writer::{Answered, ROUNDS_MAX, ResponseSender, ShardWriter, WriteFail
 /// The maximum number of requests in one round.
 const ROUND_MAX: usize = 1_024;
 
+/// The most look-ups of log ranges that are under way. Further groups get their starts when their
+/// members ask for offsets.
+const LOOK_UPS_MAX: usize = 1_024;
+
 /// A shard that processes requests. Dropping it stops its writer, after that has written the rounds
 /// it received.
 pub(super) struct Serving {
@@ -46,6 +53,8 @@ pub(super) struct Serving {
     shares: Arc<ShardShares>,
     /// The channels of requests that get their response in a later round.
     pending: HashMap<PendingId, ResponseSender>,
+    /// The log ranges that groups have wanted for their starts.
+    look_ups: FuturesUnordered<BoxFuture<'static, (Name, LogRanges)>>,
     next_tick: Instant,
     next_cleanup: Instant,
     /// The image that the groups have seen last; `None` while the shard is empty.
@@ -100,6 +109,7 @@ impl Serving {
             counts: ShardCounts::new(Arc::clone(&options.totals)),
             shares: Arc::clone(&shares),
             pending: HashMap::new(),
+            look_ups: FuturesUnordered::new(),
             next_tick: now + SESSION_CHECK,
             next_cleanup: now + options.cleanup_interval,
             seen_image: Some(Arc::clone(&topics.image)),
@@ -165,6 +175,9 @@ impl Serving {
                 // Set no timer for an empty shard, so that it costs nothing.
                 () = tokio::time::sleep_until(next_tick), if has_deadlines => {
                     self.tick(queue.len()).await;
+                }
+                Some((group, ranges)) = self.look_ups.next() => {
+                    self.note_log_ranges(&group, &ranges).await;
                 }
                 count = queue.recv_many(&mut jobs, ROUND_MAX) => {
                     if count == 0 {
@@ -248,6 +261,38 @@ impl Serving {
         self.next_tick = Instant::now() + SESSION_CHECK;
     }
 
+    async fn note_log_ranges(&mut self, group: &Name, ranges: &LogRanges) {
+        let topics = self.follow_topics().await;
+        let context = self.options.context(&topics, &self.counts, &self.shares);
+        let round = self.state.note_log_ranges(group, ranges, &context);
+        self.write(round, Vec::new()).await;
+    }
+
+    /// Begins the look-ups, and reports the losses.
+    fn follow_notices(&mut self, notices: Notices) {
+        let ShardOptions { leader_offsets, metadata, metrics, .. } = &self.options;
+        let room = LOOK_UPS_MAX.saturating_sub(self.look_ups.len());
+        for (group, partitions) in notices.wanted_ranges.into_iter().take(room) {
+            let ranges = leader_offsets.log_ranges(metadata.clone(), partitions);
+            self.look_ups.push(ranges.map(|ranges| (group, ranges)).boxed());
+        }
+        for LostRange { group, partition, first, end } in notices.lost_ranges {
+            let last = end.plus(-1);
+            metrics.missed_offsets.increment(end.since(first).unsigned_abs());
+            tracing::warn!(
+                %group, partition, %first, %last,
+                "offsets were deleted before the group committed them; it continues at the log start"
+            );
+        }
+        for evicted in notices.evicted {
+            metrics.evicted.increment(1);
+            tracing::info!(
+                group = %evicted.group, unused_since = %evicted.unused_since,
+                "an unused group was deleted to make room for a new group (groups.groups_max)"
+            );
+        }
+    }
+
     /// Matches responses with their channels. Keeps the channels of pending requests.
     fn match_replies(
         &mut self,
@@ -315,6 +360,7 @@ impl Serving {
         for decision in &round.decisions {
             self.count(decision);
         }
+        self.follow_notices(round.notices);
         let answers = self.match_replies(round.answers, round.completed, replies);
         let records = round.records;
         let markers = round.markers;
@@ -361,11 +407,10 @@ impl Serving {
 /// the broker may have been suspended past the client's deadline, and confirmations, for which
 /// nobody waits. Joins and other requests are dropped.
 fn outlives_timeout(request: &Request) -> bool {
-    match request {
+    match request.bare() {
         Request::Heartbeat(beat) | Request::QueueHeartbeat(beat, _) => {
             beat.epoch != MemberEpoch::JOIN
         }
-        Request::OfUser(_, request) => outlives_timeout(request),
         Request::ClassicHeartbeat(_) | Request::Leave(_) | Request::Confirm(_) => true,
         _ => false,
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use thalweg_cluster::{
     Heartbeats, MAINTENANCE_SINCE, MetadataHandle, OPERATIONS_SINCE, QUEUES_SINCE,
+    SAFE_DEFAULTS_SINCE,
 };
 use thalweg_metrics::CoordinatorMetrics;
 use thalweg_partition::PartitionTable;
@@ -17,6 +18,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Mutex, Semaphore, broadcast, mpsc};
 
 use super::counts::{ShardCounts, ShardTotals};
+use super::leader_offsets::LeaderOffsets;
 use super::shares::{BrokerShares, ShardShares};
 use super::topics::ImageTopics;
 use super::writer::Released;
@@ -32,6 +34,7 @@ pub(super) struct ShardOptions {
     pub(super) skip_damage: bool,
     pub(super) table: Arc<PartitionTable>,
     pub(super) cache: Option<Cache>,
+    pub(super) leader_offsets: LeaderOffsets,
     pub(super) metadata: MetadataHandle,
     pub(super) lease: Option<Arc<Heartbeats>>,
     pub(super) clock: Arc<dyn Clock>,
@@ -86,8 +89,10 @@ impl ShardOptions {
             save_bytes_elsewhere: elsewhere.save_bytes,
             has_queues: topics.image.metadata_version() >= QUEUES_SINCE,
             has_maintenance: topics.image.metadata_version() >= MAINTENANCE_SINCE,
+            has_safe_defaults: topics.image.metadata_version() >= SAFE_DEFAULTS_SINCE,
             other_shards: Some(shares),
             user: None,
+            connection: None,
             is_upgraded: topics.image.metadata_version() >= OPERATIONS_SINCE,
             has_current_lease: topics.is_current,
         }

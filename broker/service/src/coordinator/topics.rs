@@ -6,9 +6,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use thalweg_cluster::{AclSubject, Image, Topic, WITNESSES_SINCE};
+use thalweg_config::GroupSettings;
 use thalweg_partition::PartitionTable;
 use thalweg_protocol::access::{Operation, ResourceKind};
-use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicId, TopicPartition};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 
 use thalweg_groups::{ClusterTopics, TopicChanges, TopicFacts};
 
@@ -79,6 +80,15 @@ impl ClusterTopics for ImageTopics {
 
     fn is_mirror(&self, id: TopicId) -> bool {
         self.image.topic(id).is_some_and(|topic| topic.is_mirror())
+    }
+
+    fn records_since(&self, id: TopicId) -> Option<TimestampMs> {
+        let topic = self.image.topic(id)?;
+        topic.created.filter(|_| topic.mirror().first_epoch.is_none() && !topic.is_mirror())
+    }
+
+    fn wants_out_of_range_error(&self, group: &str) -> bool {
+        GroupSettings::of(self.image.group_configs().of(group)).wants_out_of_range_error
     }
 
     fn each(&self, visit: &mut dyn FnMut(&str, TopicFacts)) {

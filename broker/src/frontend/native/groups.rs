@@ -93,6 +93,7 @@ impl Translate for native::FetchOffsetsRequest {
             partitions: topics.map(partitions),
             requires_stable: true,
             follows_names: false,
+            log_ranges: None,
         };
         let encoder = context.encoder(RequestEffect::Read, |items: Vec<_>| {
             Reply::new(error_codes(&items), native::FetchOffsetsResponse { topics: offsets(items) })

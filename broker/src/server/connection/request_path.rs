@@ -30,7 +30,9 @@ use crate::frontend::native::ErrorEncoder;
 use crate::frontend::{
     ConnectionCodec, EncodedResponse, ExchangeProgress, IncomingRequest, RequestKind, Work,
 };
+use crate::server::client_usage::ClientUsage;
 use crate::server::closed::Closed;
+use crate::server::waiting_consumers::is_for_group;
 
 impl Connection {
     pub(super) fn begin(&mut self, frame: Bytes) -> Result<(), Closed> {
@@ -49,6 +51,7 @@ impl Connection {
             usage.received(&incoming, self.arrived, &mut self.meter);
         }
         let kind = incoming.kind;
+        self.consumer_since = self.consumer_since.filter(|_| is_for_group(kind));
         if !kind.is_some_and(RequestKind::is_produce) {
             // This request must find the earlier batches in their logs.
             self.flush_appends();
@@ -68,6 +71,11 @@ impl Connection {
                     listener: Arc::clone(&self.listener),
                     connection: self.number,
                     client: Arc::clone(&self.client),
+                    consumer_since: self.consumer_since,
+                    commits_first_position: self
+                        .usage
+                        .as_ref()
+                        .is_some_and(ClientUsage::commits_first_position),
                     rights: Arc::clone(&self.rights),
                     meter: self.meter.clone(),
                     is_confidential: self.is_confidential,

@@ -105,6 +105,7 @@ impl Called {
         let socket = bind(SocketAddr::from(([127, 0, 0, 1], port))).unwrap();
         let address = socket.local_addr().unwrap();
         let listener = ListenerContext {
+            waiting_consumers: Arc::default(),
             name: "listener-0".into(),
             protocol: Protocol::Native,
             tls: TlsAcceptor::off(Arc::new(SystemClock::new()), Arc::clone(&metrics.security)),

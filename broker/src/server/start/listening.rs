@@ -170,6 +170,7 @@ impl Listening {
                 metrics: Arc::clone(&self.metrics.connections),
                 log_limiter: Arc::clone(&log_limiter),
                 requests: Arc::clone(&requests),
+                waiting_consumers: Arc::default(),
                 data: self.data.handle().clone(),
                 coordinator: self.coordinator.handle().clone(),
                 control: self.control.handle().clone(),

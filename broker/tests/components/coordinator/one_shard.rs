@@ -304,6 +304,7 @@ impl OneShard {
             partitions: Some(vec![self.events]),
             requires_stable: false,
             follows_names: false,
+            log_ranges: None,
         })
     }
 

@@ -152,7 +152,11 @@ async fn take_all(caller: &mut Connection, topic: TopicId, prefix: &str) -> (u32
     for number in 0..2 * MAX {
         let name = format!("{prefix}.{number}");
         match caller.native(&commit(&name, topic, 0)).await {
-            Ok(_) => groups += 1,
+            Ok(_) => {
+                // A group that has run only once would make room for the next group.
+                caller.native(&join(&name, &["orders"], None)).await.unwrap();
+                groups += 1;
+            }
             Err(error) => assert!(error.message.contains("groups.groups_max"), "{error}"),
         }
         match caller.native(&init(Some(name))).await {

@@ -73,6 +73,8 @@ impl Surroundings {
             is_upgraded: true,
             has_queues: true,
             has_maintenance: true,
+            has_safe_defaults: true,
+            connection: None,
             save_bytes_elsewhere: 0,
             has_current_lease: self.has_current_metadata,
         }

@@ -321,6 +321,7 @@ pub async fn read_offsets(link: &ClientLink) -> Option<BTreeMap<GroupKey, OurOff
         partitions: Some(link.layout.mirrors.clone()),
         requires_stable: false,
         follows_names: false,
+        log_ranges: Some(thalweg_groups::LogRanges::new()),
     });
     let reply = link.ask(link.layout.shard, CallBody::Shard(request)).await.ok()?;
     let CallReply::Shard(ShardResponse::Offsets(each)) = reply else {

@@ -103,6 +103,7 @@ impl ProducerSession {
                 partitions: Some(vec![input]),
                 requires_stable: true,
                 follows_names: false,
+                log_ranges: Some(thalweg_groups::LogRanges::new()),
             })),
             SessionStep::ReadInput(offset) => CallBody::Read(offset),
             SessionStep::Enlist(topic_partition) => {

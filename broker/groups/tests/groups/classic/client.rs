@@ -230,6 +230,7 @@ impl ClassicClient {
             partitions: Some(partitions),
             requires_stable: false,
             follows_names: false,
+            log_ranges: Some(thalweg_groups::LogRanges::new()),
         })
     }
 

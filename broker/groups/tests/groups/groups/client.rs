@@ -258,6 +258,7 @@ impl GroupClient {
             partitions: Some(unknown),
             requires_stable: false,
             follows_names: false,
+            log_ranges: Some(thalweg_groups::LogRanges::new()),
         };
         let ask = self.ask(Request::FetchOffsets(fetch));
         self.fetch = Some((ask.number, now));

@@ -67,6 +67,7 @@ fn topic_that_replaced_a_deleted_one() {
         partitions: None,
         requires_stable: false,
         follows_names: false,
+        log_ranges: Some(thalweg_groups::LogRanges::new()),
     };
     assert_eq!(tester.ask(Request::FetchOffsets(fetch)), Ok(ShardResponse::Offsets(Vec::new())));
     assert_eq!(tester.committed(topic_partition(replacement, 1)), CommittedOffset::NONE);
@@ -95,6 +96,7 @@ fn member_that_waits_for_its_topic_begins_at_offset_zero() {
         partitions: Some(vec![partition]),
         requires_stable: false,
         follows_names: true,
+        log_ranges: Some(thalweg_groups::LogRanges::new()),
     };
     let first = CommittedOffset { offset: Offset::ZERO, ..CommittedOffset::NONE };
     let expected = ShardResponse::Offsets(vec![(partition, Ok(first))]);

@@ -27,6 +27,7 @@ fn fetch(partitions: Vec<TopicPartition>) -> Request {
         partitions: Some(partitions),
         requires_stable: false,
         follows_names: false,
+        log_ranges: Some(thalweg_groups::LogRanges::new()),
     })
 }
 

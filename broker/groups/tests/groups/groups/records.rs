@@ -7,9 +7,9 @@ use std::path::Path;
 use bytes::Bytes;
 use thalweg_groups::{
     Basis, ClientInfo, CommittedOffset, Current, EndingTransaction, GroupKind, LastMarker,
-    MemberProtocol, Open, PendingOffset, RecordError, Save, ScannedEpoch, ShardRecord,
+    MemberProtocol, Open, PendingOffset, RecordError, Save, ScannedEpoch, ShardRecord, Start,
     StoredAssignment, StoredClassicMember, StoredGeneration, StoredGroup, StoredMember,
-    StoredTransaction, Subscription, TransactionOutcome, shard_of,
+    StoredTransaction, Subscription, TopicSubscription, TransactionOutcome, shard_of,
 };
 use thalweg_progress::QueueProgress;
 use thalweg_protocol::batch::control::Marker;
@@ -28,6 +28,9 @@ fn every_kind() -> Vec<(&'static str, ShardRecord)> {
     let group = || "orders".into();
     let member = || "m-1".into();
     let target = [topic_partition(topic, 0), topic_partition(topic, 1)].into_iter().collect();
+    let subscription =
+        TopicSubscription { topic, partitions: 4, since: TIME, left: Some(TIME.plus(1)) };
+    let start = Start { offset: Offset::new(41), has_older_records: true, is_used: false };
     let number = TransactionNumber::new(9);
     let pending = PendingOffset { producer: PRODUCER, number, offset: an_offset() };
     let commit = Basis::Commit { offset: Offset::new(41), time: TIME };
@@ -86,6 +89,12 @@ fn every_kind() -> Vec<(&'static str, ShardRecord)> {
         ("queue_topic_gone", ShardRecord::QueueTopic(group(), "jobs".into(), None)),
         ("departure", ShardRecord::Departure(group(), topic, Some(TIME))),
         ("departure_gone", ShardRecord::Departure(group(), topic, None)),
+        ("subscription", ShardRecord::Subscription(group(), "jobs".into(), Some(subscription))),
+        ("subscription_gone", ShardRecord::Subscription(group(), "jobs".into(), None)),
+        ("start", ShardRecord::Start(group(), topic_partition(topic, 3), Some(start))),
+        ("start_gone", ShardRecord::Start(group(), topic_partition(topic, 3), None)),
+        ("first_run", ShardRecord::FirstRun(group(), Some(TIME))),
+        ("first_run_gone", ShardRecord::FirstRun(group(), None)),
     ]
 }
 

@@ -28,6 +28,12 @@ impl Tester {
         Self::with(GroupOptions::default())
     }
 
+    /// A coordinator at which unused offsets expire after a week.
+    pub fn with_retention() -> Self {
+        let offsets_retention = Some(Duration::from_hours(7 * 24));
+        Self::with(GroupOptions { offsets_retention, ..GroupOptions::default() })
+    }
+
     pub fn with(options: GroupOptions) -> Self {
         let options = Arc::new(options);
         let state = ShardState::new(Arc::clone(&options), TransactionOptions::default());
@@ -87,20 +93,7 @@ impl Tester {
         topic_partition: TopicPartition,
         offset: i64,
     ) -> Result<(), GroupError> {
-        let item = CommitItem {
-            partition: topic_partition,
-            offset: Offset::new(offset),
-            leader_epoch: LeaderEpoch::new(3),
-            metadata: "note".to_owned(),
-        };
-        let group = "g".to_owned();
-        let member = member.to_owned();
-        let epoch = MemberEpoch::new(epoch);
-        let instance = None;
-        let is_strict = true;
-        let items = vec![item];
-        let commit = Commit { group, member, instance, epoch, is_strict, items };
-        match self.ask(Request::Commit(commit))? {
+        match self.ask(commit_by("g", member, MemberEpoch::new(epoch), topic_partition, offset))? {
             ShardResponse::Done(mut items) => items.remove(0).1,
             other => panic!("{other:?}"),
         }
@@ -114,6 +107,7 @@ impl Tester {
             partitions: Some(vec![topic_partition]),
             requires_stable: false,
             follows_names: false,
+            log_ranges: Some(thalweg_groups::LogRanges::new()),
         };
         match self.ask(Request::FetchOffsets(fetch)) {
             Ok(ShardResponse::Offsets(mut offsets)) => offsets.remove(0).1.unwrap(),
@@ -127,6 +121,31 @@ impl Tester {
             other => panic!("{other:?}"),
         }
     }
+}
+
+pub fn commit_by(
+    group: &str,
+    member: &str,
+    epoch: MemberEpoch,
+    partition: TopicPartition,
+    offset: i64,
+) -> Request {
+    let item = CommitItem {
+        partition,
+        offset: Offset::new(offset),
+        leader_epoch: LeaderEpoch::new(3),
+        metadata: "note".to_owned(),
+    };
+    let group = group.to_owned();
+    let member = member.to_owned();
+    Request::Commit(Commit {
+        group,
+        member,
+        instance: None,
+        epoch,
+        is_strict: true,
+        items: vec![item],
+    })
 }
 
 pub fn heartbeat(member: &str, epoch: i32) -> Heartbeat {
@@ -507,7 +526,7 @@ fn patterns_follow_created_and_deleted_topics() {
 #[test]
 pub fn offsets_expire_after_the_group_is_empty() {
     let mut tester = Tester::with(GroupOptions {
-        offsets_retention: Duration::from_secs(100),
+        offsets_retention: Some(Duration::from_secs(100)),
         offsets_retention_overrides: vec![("other*".to_owned(), Duration::from_secs(1))],
         ..GroupOptions::default()
     });

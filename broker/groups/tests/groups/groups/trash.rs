@@ -23,7 +23,7 @@ fn for_all_events(case: impl Fn(&QueueEvent, &QueueEvent)) {
 
 /// A group at offset 5 of the topic `t`.
 fn with_group() -> (Tester, TopicId) {
-    let mut tester = Tester::new();
+    let mut tester = Tester::with_retention();
     let topic = tester.topic("t", 1);
     tester.commit("", -1, topic_partition(topic, 0), 5).unwrap();
     (tester, topic)
@@ -31,7 +31,7 @@ fn with_group() -> (Tester, TopicId) {
 
 /// A queue with a save in the topic `t`.
 fn with_queue() -> (Tester, TopicId) {
-    let mut tester = Tester::new();
+    let mut tester = Tester::with_retention();
     let topic = create_queue(&mut tester);
     let save = next_save(&mut tester, topic_partition(topic, 0), 7);
     tester.ask(call(topic_partition(topic, 0), QueueStep::Save { save })).unwrap();

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use thalweg_groups::{ClusterTopics, TopicChanges, TopicFacts};
-use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
+use thalweg_protocol::{
+    BrokerId, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition,
+};
 
 #[derive(Clone, Debug)]
 pub struct WorldTopic {
@@ -23,6 +25,10 @@ pub struct TopicWorld {
     pub may_be_incomplete: bool,
     /// The names of deleted topics, which the metadata has from version 8 on.
     pub last_names: BTreeMap<TopicId, &'static str>,
+    pub created: BTreeMap<TopicId, TimestampMs>,
+    pub mirrors: BTreeSet<TopicId>,
+    /// Whether all groups ask for the error below the log start.
+    pub wants_errors: bool,
     deleted: BTreeSet<TopicId>,
     /// The deleted topics that can be restored, each with its former name.
     trash: BTreeMap<TopicId, (String, WorldTopic)>,
@@ -148,6 +154,18 @@ impl ClusterTopics for TopicWorld {
 
     fn trashed_name(&self, id: TopicId) -> Option<&str> {
         self.trash.get(&id).map(|(name, _)| name.as_str())
+    }
+
+    fn is_mirror(&self, id: TopicId) -> bool {
+        self.mirrors.contains(&id)
+    }
+
+    fn records_since(&self, id: TopicId) -> Option<TimestampMs> {
+        self.created.get(&id).copied()
+    }
+
+    fn wants_out_of_range_error(&self, _: &str) -> bool {
+        self.wants_errors
     }
 
     fn each(&self, visit: &mut dyn FnMut(&str, TopicFacts)) {

@@ -1,6 +1,7 @@
 //! The cluster of these tests: one topic, one group and one transactional id.
 
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use thalweg_groups::{
     Commit, CommitItem, GroupContext, GroupOptions, ShardRecord, ShardState, TransactionOptions,
@@ -26,7 +27,15 @@ pub static WORLD: LazyLock<TopicWorld> = LazyLock::new(|| {
     world
 });
 
-static GROUP_OPTIONS: LazyLock<Arc<GroupOptions>> = LazyLock::new(Arc::default);
+static GROUP_OPTIONS: LazyLock<Arc<GroupOptions>> = LazyLock::new(|| Arc::new(group_options()));
+
+/// Options with which unused offsets expire, so that tests see what keeps them.
+pub fn group_options() -> GroupOptions {
+    GroupOptions {
+        offsets_retention: Some(Duration::from_hours(7 * 24)),
+        ..GroupOptions::default()
+    }
+}
 static TRANSACTION_OPTIONS: LazyLock<TransactionOptions> = LazyLock::new(Default::default);
 
 pub fn partition(index: usize) -> TopicPartition {
@@ -53,6 +62,8 @@ pub fn context(now: u64) -> GroupContext<'static> {
         is_upgraded: true,
         has_queues: true,
         has_maintenance: true,
+        has_safe_defaults: true,
+        connection: None,
         uncertainty_ms: Some(0),
         save_bytes_elsewhere: 0,
     }

@@ -63,6 +63,7 @@ impl Tester {
             partitions: None,
             requires_stable,
             follows_names: false,
+            log_ranges: Some(thalweg_groups::LogRanges::new()),
         };
         let ShardResponse::Offsets(mut each) = self.ask(Request::FetchOffsets(fetch))? else {
             panic!()
@@ -103,11 +104,11 @@ fn late_markers_and_commits_change_nothing() {
 
 #[test]
 fn repeated_marker_completes_a_torn_round() {
-    for lost in 1..=3 {
+    for lost in 1..=5 {
         let mut tester = shard();
         tester.commit_in(1, 1, commit(10)).unwrap();
         tester.mark(1, 1, Marker::Commit);
-        assert_eq!(tester.round.records.len(), 3);
+        assert_eq!(tester.round.records.len(), 5);
         tester.log.truncate(tester.log.len() - lost);
         tester.reload();
         assert_eq!(tester.mark(1, 1, Marker::Commit), 1);

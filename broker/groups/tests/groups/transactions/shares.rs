@@ -10,13 +10,13 @@ use thalweg_groups::{
 };
 use thalweg_protocol::ErrorCode;
 
-use super::fixture::{DAY, HOUR, commit, replayed};
+use super::fixture::{DAY, HOUR, commit, group_options, replayed};
 use super::tester::{Response, Tester, init};
 
 const MAX: usize = 8;
 
 fn empty_shard() -> ShardState {
-    let groups = GroupOptions { groups_max: MAX, ..GroupOptions::default() };
+    let groups = GroupOptions { groups_max: MAX, ..group_options() };
     ShardState::new(Arc::new(groups), TransactionOptions { ids_max: MAX, ..Default::default() })
 }
 

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use thalweg_groups::{
     ConnectionNumber, DescribedTransaction, EndMode, Enlistment, GroupContext, GroupError,
-    GroupOptions, MarkerConfirmation, Markers, PendingId, Request, Round, ShardRecord,
-    ShardResponse, ShardState, TransactionOptions, TransactionRequest,
+    MarkerConfirmation, Markers, PendingId, Request, Round, ShardRecord, ShardResponse, ShardState,
+    TransactionOptions, TransactionRequest,
 };
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId, ProducerPair, TransactionNumber};
 
-use super::fixture::{ID, WORLD, context, partition, replayed};
+use super::fixture::{ID, WORLD, context, group_options, partition, replayed};
 use crate::groups::world::TopicWorld;
 
 pub const TIMEOUT: i64 = 60_000;
@@ -63,7 +63,7 @@ pub fn pending(response: Response) -> PendingId {
 impl Tester {
     pub fn with(options: TransactionOptions) -> Self {
         Self {
-            state: ShardState::new(Arc::new(GroupOptions::default()), options),
+            state: ShardState::new(Arc::new(group_options()), options),
             world: WORLD.clone(),
             now: 1_000,
             is_upgraded: true,

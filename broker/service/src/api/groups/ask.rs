@@ -25,6 +25,7 @@ pub(in crate::api) fn ask<T>(
     take: impl FnOnce(ShardResponse) -> Option<T> + Send + 'static,
 ) -> Started<T> {
     let question = with_user(question, context.user(), services);
+    let question = question.sent_over(|| context.client_connection());
     let answer = services.groups.ask(question, context.timeout);
     Started::pending(async move { take(answer.await?).ok_or_else(other_answer) })
 }

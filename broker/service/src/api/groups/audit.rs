@@ -118,6 +118,7 @@ fn old_offsets(
         partitions,
         requires_stable: false,
         follows_names: false,
+        log_ranges: None,
     };
     ask(services, Request::FetchOffsets(fetch), context, |answer| {
         let ShardResponse::Offsets(items) = answer else { return None };

@@ -10,8 +10,10 @@ use super::audit::{OffsetChange, audit_offsets};
 use super::size::{OffsetsSize, check_repetitions};
 use super::stale_commits::correct_stale_offsets;
 use crate::api::{
-    Authorized, Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, View, Wait,
+    Authorized, Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services,
+    Started, View, Wait,
 };
+use crate::coordinator::CoordinatorError;
 
 /// Fetches the offsets of each of these groups.
 #[derive(Debug)]
@@ -113,8 +115,7 @@ impl Call for FetchAllOffsets {
         }
         let size = Arc::new(OffsetsSize::new(services.config.limits.answer_bytes_max));
         let all = for_each(self.0, move |fetch| {
-            let question = thalweg_groups::Request::FetchOffsets(fetch);
-            let answer = services.groups.ask(question, context.timeout);
+            let answer = fetch_offsets(&services, &context, fetch);
             let size = Arc::clone(&size);
             async move {
                 match answer.await {
@@ -124,6 +125,29 @@ impl Call for FetchAllOffsets {
             }
         });
         Started::pending(async move { Ok(all.await) })
+    }
+}
+
+/// Queues the request at once. Repeats it with the ranges of the logs if a member has sent it.
+fn fetch_offsets(
+    services: &Arc<Services>,
+    context: &Context,
+    fetch: FetchOffsets,
+) -> impl Future<Output = Result<ShardResponse, CoordinatorError>> + use<> {
+    let services = Arc::clone(services);
+    let connection = context.client_connection();
+    let timeout = context.timeout;
+    let request =
+        move |fetch| thalweg_groups::Request::FetchOffsets(fetch).sent_over(|| connection.clone());
+    let first = services.groups.ask(request(fetch.clone()), timeout);
+    async move {
+        let partitions = match first.await? {
+            ShardResponse::NeedsLogRanges(partitions) => partitions,
+            answer => return Ok(answer),
+        };
+        let leaders = services.groups.leader_offsets();
+        let log_ranges = Some(leaders.log_ranges(services.metadata.clone(), partitions).await);
+        services.groups.ask(request(FetchOffsets { log_ranges, ..fetch }), timeout).await
     }
 }
 

@@ -12,6 +12,7 @@ use thalweg_groups::{
     RestingGroups,
 };
 use thalweg_metrics::{GroupSeries, GroupShown, GroupUpdate, LagShown};
+use thalweg_progress::LONG_UNUSED;
 use thalweg_protocol::native::DescribedProgress;
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 use thalweg_safeguards::MutexExt;
@@ -23,6 +24,9 @@ use super::visits::{GroupVisit, PartitionLag};
 
 /// From here on, a group without series that has never come back is not expected to.
 const GIVEN_UP: Activity = Activity::Unused { minutes: 60 };
+
+/// From here on, a group has no series, and so no alerts.
+const FORGOTTEN: Activity = Activity::Unused { minutes: LONG_UNUSED.as_secs() / 60 };
 
 /// The partitions in which queues have work without a worker.
 type Wakes = Vec<(Name, TopicPartition)>;
@@ -147,11 +151,12 @@ impl LagRounds {
         groups.sort_unstable_by(|one, other| one.rank().cmp(&other.rank()));
         for (rank, group) in groups.iter_mut().enumerate() {
             let had_room = group.visit.had_room_for_group || group.visit.had_room_for_lags;
-            group.is_shown = rank < self.series.groups_max() || had_room;
+            let is_forgotten = group.activity >= FORGOTTEN;
+            group.is_shown = !is_forgotten && (rank < self.series.groups_max() || had_room);
             group.is_given_up = group.figures.is_some()
                 && !group.is_shown
                 && group.activity >= GIVEN_UP
-                && !self.lag.watches.has_returned(&group.name);
+                && (is_forgotten || !self.lag.watches.has_returned(&group.name));
         }
         groups
     }
@@ -169,7 +174,9 @@ impl LagRounds {
         reports.sort_by_key(|(group, _)| (group.activity, group.visit.offsets));
         let mut groups = Vec::new();
         for (mut group, progress) in reports {
-            if let Some(progress) = progress {
+            if group.activity >= FORGOTTEN {
+                group.visit.forget_series();
+            } else if let Some(progress) = progress {
                 group.show_lags(self.lags_of(&progress), 0, &mut showing);
             } else if group.is_given_up {
                 group.show_lags(Vec::new(), group.visit.offsets, &mut showing);
@@ -206,13 +213,19 @@ impl LagRounds {
         showing: &mut GroupUpdate<'_>,
         wakes: &mut Wakes,
     ) -> Option<DescribedProgress> {
-        let has_room = showing.has_room_for_group(&group.name);
+        let is_forgotten = group.activity >= FORGOTTEN;
+        let has_room = !is_forgotten && showing.has_room_for_group(&group.name);
+        let keep_series = |showing: &mut GroupUpdate<'_>| {
+            if !is_forgotten {
+                showing.keep_group(&group.name);
+            }
+        };
         group.visit.had_room_for_group = has_room;
         let Some(figures) = group.figures.take() else {
             if has_room && !showing.has_series(&group.name) {
                 group.visit.end_rest();
             }
-            showing.keep_group(&group.name);
+            keep_series(showing);
             return None;
         };
         let now = self.lag.clock.now();
@@ -221,7 +234,7 @@ impl LagRounds {
             let seen = GroupObservation { now, wall, readers: &figures.readers, partitions: &[] };
             self.lag.watches.observe_readers(&group.name, &seen);
             group.visit.renew(&figures, false, self.interval, now);
-            showing.keep_group(&group.name);
+            keep_series(showing);
             return None;
         }
         let progress = self.show_group(&figures, group.is_shown, ends, showing, wakes);

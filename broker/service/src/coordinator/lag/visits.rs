@@ -74,6 +74,12 @@ impl GroupVisit {
         Activity::unused(self.unused.map_or(wall, |(_, since)| since), wall)
     }
 
+    /// Notes that the group has no series for its partitions, and needs none.
+    pub(super) fn forget_series(&mut self) {
+        self.had_room_for_lags = false;
+        self.lags = Vec::new();
+    }
+
     pub(super) const fn end_rest(&mut self) {
         self.due = Monotonic::ZERO;
     }

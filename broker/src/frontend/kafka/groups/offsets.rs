@@ -150,6 +150,7 @@ fn ask(
         partitions: asked.is_some().then_some(partitions),
         requires_stable,
         follows_names: true,
+        log_ranges: None,
     };
     (AskedGroup { group: group.group_id, asked, kept }, fetch)
 }

@@ -9,7 +9,9 @@
 use std::collections::BTreeMap;
 
 use thalweg_protocol::native::{FetchOffsetsRequest, FetchOffsetsResponse, PartitionOffset};
-use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, TopicName, TopicPartition};
+use thalweg_protocol::{
+    ErrorCode, Isolation, LeaderEpoch, Offset, TimestampMs, TopicName, TopicPartition,
+};
 
 use super::super::member::{HeartbeatFailure, TargetPartition};
 use super::calls::{by_topic, failure};
@@ -137,6 +139,10 @@ impl GroupTask {
         topic: TopicName,
         offset: &PartitionOffset,
     ) {
+        // An offset without a time is no commit. The coordinator knows that all records of the
+        // partition have arrived after the group began to read its topic.
+        let is_found = offset.offset != Offset::NONE;
+        let is_committed = is_found && offset.commit_time != TimestampMs::NONE;
         let begin = PartitionStart {
             topic,
             id: topic_partition.topic,
@@ -145,14 +151,15 @@ impl GroupTask {
             last_epoch: offset.leader_epoch,
             origin: None,
             stop: None,
-            committed: (offset.offset != Offset::NONE).then_some(offset.offset),
+            committed: is_committed.then_some(offset.offset),
         };
         let router = self.router.clone();
         let group = self.group.clone();
         let start = self.options.group.start;
         let is_new =
             self.initial_partitions.as_ref().is_some_and(|known| !known.holds(topic_partition));
-        let start = if is_new { StartAt::Earliest } else { start };
+        let has_only_new_records = is_new || is_found && start == StartAt::Latest;
+        let start = if has_only_new_records { StartAt::Earliest } else { start };
         let stop = self.options.stop_at_end.then_some(self.options.stop_before);
         let isolation = self.options.isolation;
         let is_nearest = self.options.on_out_of_range() == OnOutOfRange::Nearest;
