@@ -25,7 +25,7 @@ use crate::connect::Connect;
 /// Options of `thalweg group describe`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "LAG is how many records are still to be read, BEHIND how old the next of them is by its \
+    after_help = "LAG is how many records are not committed yet, BEHIND how old the next of them is by its \
     timestamp. A queue shows its unfinished records by their states, and its settings. UNWRITTEN counts the \
     records whose dead letters are not written yet, and OLDEST DUE is the longest wait of a job for a worker."
 )]

@@ -8,6 +8,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{self, GroupOrder, GroupSummary, behind};
 use thalweg_operations::monitor::Status;
 use thalweg_operations::queues;
+use thalweg_operations::values::count;
 
 use super::describe_queue::shown_state;
 use super::kinds::Kinds;
@@ -23,6 +24,9 @@ pub(crate) struct GroupListArgs {
     /// be given several times
     #[arg(long = "status", value_name = "STATUS", value_parser = str::parse::<Status>)]
     statuses: Vec<Status>,
+    /// Also the groups that have had neither a member nor a commit for a week
+    #[arg(short, long)]
+    all: bool,
     /// The order of the groups
     #[arg(long, value_enum, value_name = "ORDER", default_value_t)]
     sort: GroupOrder,
@@ -58,16 +62,17 @@ impl GroupListArgs {
     pub(crate) async fn run(self, kinds: Kinds, console: &mut Console) -> Result<(), Failure> {
         let states: Vec<GroupState> = self.states.iter().map(|name| (*name).into()).collect();
         let admin = self.connect.client()?.admin();
-        let listing = match kinds {
+        let mut listing = match kinds {
             Kinds::All => groups::list(&admin, &states, &self.statuses, self.sort).await?,
             Kinds::Queues => queues::list(&admin, &states, &self.statuses, self.sort).await?,
         };
+        let hidden = listing.items.extract_if(.., |it| it.is_long_unused && !self.all).count();
         if console.is_json() {
             console.json(&listing.items)?;
         } else if !listing.items.is_empty() {
             let table = table(&listing.items, console);
             console.table(&table)?;
-        } else if listing.gap.is_none() {
+        } else if listing.gap.is_none() && hidden == 0 {
             let which = match kinds {
                 _ if !self.statuses.is_empty() => "with this status that you may see",
                 _ if !states.is_empty() => "in this state that you may see",
@@ -79,6 +84,12 @@ impl GroupListArgs {
                 }
             };
             console.note(&format!("there are no {}s {which}", kinds.noun()));
+        }
+        if hidden > 0 {
+            console.note(&format!(
+                "note: this leaves out {} without a member or a commit for a week; --all lists them",
+                count(hidden, "group")
+            ));
         }
         listing.check()
     }

@@ -4,6 +4,7 @@
 //! Owns the options and the output of these commands, and the file of offsets. A reset without
 //! `--execute` only shows the changes.
 
+mod alter;
 mod command;
 mod delete;
 mod describe;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use clap::{ArgGroup, Args};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
@@ -16,15 +17,17 @@ use crate::connect::Connect;
 /// Options of `thalweg group prune`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Groups with members, queues, and the groups that a migration has copied always stay."
+    after_help = "Groups with members, queues, and the groups that a migration has copied always stay.",
+    group = ArgGroup::new("selection").required(true).multiple(true).args(["prefix", "unused_for"])
 )]
 pub(crate) struct PruneArgs {
     /// Only groups whose names begin with this text
-    #[arg(long, value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
     prefix: Option<String>,
-    /// Only groups that have had neither a member nor a commit for this time
-    #[arg(long, value_name = "TIME", default_value = "1d", value_parser = values::duration_with_unit)]
-    unused_for: Duration,
+    /// Only groups that have had neither a member nor a commit for this time (with only a
+    /// prefix: 1d)
+    #[arg(long, value_name = "TIME", value_parser = values::duration_with_unit)]
+    unused_for: Option<Duration>,
     /// Only list the groups
     #[arg(long)]
     dry_run: bool,
@@ -38,8 +41,10 @@ pub(crate) struct PruneArgs {
 impl PruneArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let filter =
-            PruneFilter { prefix: self.prefix.unwrap_or_default(), unused_for: self.unused_for };
+        let filter = PruneFilter {
+            prefix: self.prefix.unwrap_or_default(),
+            unused_for: self.unused_for.unwrap_or(Duration::from_hours(24)),
+        };
         let mut pruning = Pruning::plan(&admin, &filter).await?;
         print_plan(&pruning, console)?;
         if pruning.groups.iter().any(|group| group.offsets == 0)

@@ -86,6 +86,7 @@ pub(super) fn all() -> Vec<(&'static str, Vec<DocumentedOutput>)> {
                 .note("A line for each group."),
             output::<Warned<groups::ResetPlan>>(&["group reset"]),
             output::<groups::GroupDone>(&["group delete", "group delete-offsets", "queue delete"]),
+            output::<groups::AlteredGroup>(&["group alter"]),
             output::<groups::Pruning>(&["group prune"]),
         ]),
         ("Queues", vec![

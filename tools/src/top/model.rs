@@ -93,7 +93,7 @@ impl Model {
         let mut page = match &self.route {
             PageRoute::Topics => pages::topics(&self.monitor.figures, self.shows_internal),
             PageRoute::Groups => pages::groups(&self.monitor.figures),
-            PageRoute::Slowest => pages::followed(self.monitor.figures.groups.iter()),
+            PageRoute::Slowest => pages::followed(self.monitor.figures.groups_in_use()),
             PageRoute::Brokers => pages::brokers(&self.monitor.figures),
             PageRoute::Moves => pages::moves(&self.monitor.figures),
             PageRoute::Clients => pages::clients(&self.monitor.figures),

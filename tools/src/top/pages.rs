@@ -280,7 +280,7 @@ pub(super) fn groups(figures: &Figures) -> Page {
         columns.extend([("oldest due", 10), ("note", 0)]);
     }
     let mut page = page(&columns);
-    let mut groups: Vec<&Diagnosed> = figures.groups.iter().collect();
+    let mut groups: Vec<&Diagnosed> = figures.groups_in_use().collect();
     groups.sort_by_key(|it| it.sort_key());
     page.rows.extend((0..).zip(groups).map(|(rank, group)| {
         let mut cells = vec![

@@ -88,7 +88,7 @@ fn headline(model: &Model, width: u16) -> Line<'static> {
     let mut counts = vec![counted(brokers, "broker")];
     if read.is_none() || width >= WHOLE_HEADLINE_WIDTH {
         counts.push(counted(figures.topics.len(), "topic"));
-        counts.push(counted(figures.groups.len(), "group"));
+        counts.push(counted(figures.groups_in_use().count(), "group"));
     }
     Line::from(format!(
         "thalweg top   {}   {} rec/s  {}/s{}",

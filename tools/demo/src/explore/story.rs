@@ -113,7 +113,11 @@ fn introduce(console: &mut Console, brokers: &[ChildBroker; 3]) -> Result<(), Fa
     console.painted_line("\n", Paint::Bold, "Thalweg demo", about)?;
     console.painted_line("  Open ", Paint::Bold, &url, "\n")?;
     detail(console, "lag", "see why the group `archive` falls behind")?;
-    detail(console, "search", "find the key uw61345682 in `earthquakes`, and who has read it")?;
+    detail(
+        console,
+        "search",
+        "find the key uw61345682 in `earthquakes`, and which groups have passed it",
+    )?;
     detail(console, "reset", "let the group `weekly-report` read its records again")?;
     detail(console, "queue", "see why jobs of `notifications` have become dead letters")?;
     detail(console, "schema", "read the Avro records of `strong-earthquakes` as JSON")?;

@@ -1,12 +1,16 @@
 //! Commits and deletes offsets, and deletes groups.
 
+use std::collections::BTreeMap;
+
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, CommitError, CommitOffset, ErrorCode, PartitionIndex};
+use thalweg_config::GroupSettings;
 
 use super::offsets::{Offsets, committed};
 use super::scope::TopicScope;
+use super::settings::QueueSettings;
 use crate::failure::Failure;
 
 /// The confirmation of a change to a group.
@@ -48,6 +52,31 @@ pub fn commit<'a>(
             hidden_topics: None,
         })
     })
+}
+
+/// The settings of a consumer group after a change.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct AlteredGroup {
+    pub group: String,
+    /// The settings that are not at their defaults.
+    pub settings: BTreeMap<String, String>,
+}
+
+/// Changes settings of a consumer group. A value of `None` resets its setting.
+pub async fn alter(
+    admin: &Admin,
+    group: &str,
+    changes: Vec<(String, Option<String>)>,
+) -> Result<AlteredGroup, Failure> {
+    let is_for_queues = |key: &str| {
+        !key.starts_with("consumer.") && GroupSettings::names().any(|known| known == key)
+    };
+    if let Some((key, _)) = changes.iter().find(|(key, _)| is_for_queues(key)) {
+        return Err(Failure::usage(format!("{key} is a setting of queues"))
+            .with_hint("change it with `thalweg queue alter`"));
+    }
+    let settings = QueueSettings::of(admin.alter_group_settings(group, changes).await?);
+    Ok(AlteredGroup { group: group.to_owned(), settings: settings.changed_values() })
 }
 
 /// Deletes a group without members, and all its offsets.

@@ -37,6 +37,9 @@ pub struct GroupSummary {
     pub queue_findings: Option<QueueFindings>,
     /// The number of its topics that the user may not describe. All figures leave them out.
     pub hidden_topics: u32,
+    /// Whether it has had neither a member nor a commit for a week. Such a group is listed only on
+    /// request.
+    pub is_long_unused: bool,
     /// The findings in a few words.
     #[serde(skip)]
     pub note: String,
@@ -109,6 +112,7 @@ fn summary(
         lag_ms: lag.and_then(|lag| lag.ms),
         queue_findings: diagnosed.and_then(|it| it.queue_findings),
         hidden_topics: diagnosed.map_or(0, |it| it.hidden_topics),
+        is_long_unused: diagnosed.is_some_and(|it| it.is_long_unused),
         note: diagnosed.map_or_else(|| missing_note(group), |it| it.note()),
     }
 }

@@ -14,7 +14,7 @@ mod scope;
 mod settings;
 mod show;
 
-pub use change::{GroupDone, OffsetDeletion, commit, delete};
+pub use change::{AlteredGroup, GroupDone, OffsetDeletion, alter, commit, delete};
 pub use csv::{parse_offsets, print_offsets};
 pub use describe::{
     GroupDescription, GroupMember, GroupPartition, Inspected, TopicPartitions, inspect, is_queue,

@@ -175,6 +175,11 @@ impl Figures {
         self.topics.iter().find(|it| it.topic == name)
     }
 
+    /// The groups that lists show by default.
+    pub fn groups_in_use(&self) -> impl Iterator<Item = &Diagnosed> {
+        self.groups.iter().filter(|group| !group.is_long_unused)
+    }
+
     pub fn group(&self, name: &str) -> Option<&Diagnosed> {
         self.groups.iter().find(|it| it.group == name)
     }

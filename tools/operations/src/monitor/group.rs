@@ -24,6 +24,7 @@ use crate::transactions::Holds;
 use crate::values;
 
 #[derive(Debug, Default, Serialize, JsonSchema)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct MonitoredGroup {
     pub group: String,
     pub state: &'static str,
@@ -62,6 +63,8 @@ pub struct MonitoredGroup {
     /// cluster.
     #[serde(skip)]
     pub is_copied: bool,
+    /// Whether it has had neither a member nor a commit for a week. Default lists leave it out.
+    pub is_long_unused: bool,
     pub members: Vec<MonitoredMember>,
     /// In the order of the group's description.
     pub partitions: Vec<Followed>,
@@ -120,7 +123,7 @@ pub struct Followed {
 /// The problems of a group in one partition that its lag does not show.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct PartitionProblems {
-    /// The offsets that were deleted before the group read them. They are not part of the lag.
+    /// The offsets that were deleted before the group committed them. They are not part of the lag.
     pub deleted_records: i64,
     /// Whether the committed offset is beyond the high watermark.
     pub is_beyond_end: bool,
@@ -182,6 +185,7 @@ impl MonitoredGroup {
             lost_locks: queue.map(|it| it.lost_locks).unwrap_or_default(),
             is_copied: offsets().next().is_some()
                 && offsets().all(|offset| offset.leader_epoch == LeaderEpoch::COPIED),
+            is_long_unused: queues.is_long_unused(&it.group),
             members: it.members.iter().map(MonitoredMember::of).collect(),
             partitions,
         }
@@ -251,7 +255,7 @@ impl MonitoredGroup {
         notes.join("; ")
     }
 
-    /// The offsets that were deleted before the group read them, in all partitions.
+    /// The offsets that were deleted before the group committed them, in all partitions.
     pub fn deleted_records(&self) -> i64 {
         self.partitions.iter().map(|it| it.findings.deleted_records).sum()
     }

@@ -1,7 +1,7 @@
 //! The figures that only queues have: their unfinished records by state, their lost locks, and a
 //! full disk that stops them.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt;
 use std::iter::Sum;
 
@@ -11,6 +11,7 @@ use thalweg_client::{
     Admin, BrokerId, DescribedBroker, DescribedGroup, GroupDetails, GroupProgress, LostLocks,
     Offset, PartitionIndex, QueuePartition, TopicId,
 };
+use thalweg_progress::LONG_UNUSED;
 
 use super::queue_findings::QueueFindings;
 use crate::broker_state::full_directories;
@@ -76,6 +77,7 @@ pub struct Queues {
     hidden_topics: BTreeMap<String, u32>,
     former_topics: BTreeMap<String, Vec<String>>,
     progress: BTreeMap<String, GroupProgress>,
+    long_unused: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -96,6 +98,10 @@ impl Queues {
         let mut queues = Self::default();
         for mut details in details {
             correct_lag(&mut details);
+            // The jobs of a queue wait for a worker, however long that takes.
+            if details.queue.is_none() && details.unused_for >= Some(LONG_UNUSED) {
+                queues.long_unused.insert(details.group.group.clone());
+            }
             let GroupDetails { mut group, queue, hidden_topics, former_topics, progress, .. } =
                 details;
             queues.progress.extend(progress.map(|progress| (group.group.clone(), progress)));
@@ -119,6 +125,10 @@ impl Queues {
             groups.push(group);
         }
         (groups, queues)
+    }
+
+    pub(super) fn is_long_unused(&self, group: &str) -> bool {
+        self.long_unused.contains(group)
     }
 
     /// The number of the group's topics that the user may not describe.

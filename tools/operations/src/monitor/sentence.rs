@@ -64,11 +64,13 @@ fn general_sentence(group: &MonitoredGroup, status: Status, culprit: Option<&Fol
             with_verb(records.locked, "is", "are")
         ),
         Status::LocksExpire => lost_locks_sentence(group),
-        Status::NoOffsets => format!("The {noun} has not read anything yet"),
+        Status::NoOffsets => format!("The {noun} has no offsets yet"),
         Status::RecordsDeleted => deleted_sentence(group, culprit),
         Status::BeyondEnd => format!("The {noun}'s offset in {name} is beyond the end of the log"),
         Status::NoLeader => format!("Partition {name} has no leader that answers"),
-        Status::CaughtUp => format!("The group has read every record{}", scope_clause(group)),
+        Status::CaughtUp => {
+            format!("The group has committed up to the end of the log{}", scope_clause(group))
+        }
         Status::Rebalancing => "The group is rebalancing".to_owned(),
         Status::OpenTransaction => {
             let transaction = culprit.map(|it| it.findings.transaction()).unwrap_or_default();
@@ -159,9 +161,12 @@ fn deleted_sentence(group: &MonitoredGroup, culprit: Option<&Followed>) -> Strin
     let may_be_markers = culprit.is_some_and(|worst| worst.findings.deleted_records == 1);
     let records = if may_be_markers { "records or transaction markers" } else { "records" };
     match group.deleted_records() {
-        1 => "1 record or transaction marker was deleted before the group read it".to_owned(),
+        1 => "1 record or transaction marker was deleted before the group committed it".to_owned(),
         count => {
-            format!("{} {records} were deleted before the group read them", values::grouped(count))
+            format!(
+                "{} {records} were deleted before the group committed them",
+                values::grouped(count)
+            )
         }
     }
 }

@@ -137,6 +137,8 @@ fn page_names_every_printed_field() {
     check_group(&broker);
     broker.run(&["consume", "events", "--group", "old"]).good();
     check(&broker, "group reset", &["group", "reset", "old", "--to-earliest"]);
+    let strict = "consumer.offset.out.of.range=error";
+    check(&broker, "group alter", &["group", "alter", "old", "--config", strict]);
     check(&broker, "group prune", &["group", "prune", "--unused-for", "0", "--dry-run"]);
     check(&broker, "group delete", &["group", "delete", "old", "--yes"]);
     check(&broker, "cluster status", &["cluster", "status"]);

@@ -5,6 +5,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 use thalweg_harness::ask::describe;
 use thalweg_harness::member::MemberProcess;
+#[cfg(target_os = "linux")]
+use thalweg_harness::shim::Shim;
 use thalweg_harness::{Broker, Ran};
 
 const LAG: &str = "thalweg_group_lag_records";
@@ -93,7 +95,9 @@ fn prune_deletes_only_the_selected_unused_groups() {
     let _member = start_member(&broker, "test-live");
     let prune = |options: &str| run(&broker, &format!("group prune --output json {options}"));
 
-    assert!(names(&prune("--yes").good().json()["groups"]).is_empty(), "all were used today");
+    prune("--yes").failed(2, &["--prefix", "--unused-for"]);
+    let today = prune("--prefix test- --yes").good().json();
+    assert!(names(&today["groups"]).is_empty(), "all were used today");
     prune("--unused-for 0").failed(2, &["--yes"]);
     for (option, is_deleted) in [("--dry-run", false), ("--yes", true)] {
         let result = prune(&format!("--prefix test- --unused-for 0 {option}")).good().json();
@@ -102,6 +106,65 @@ fn prune_deletes_only_the_selected_unused_groups() {
     }
     let listed = run(&broker, "group list --output json").good().json();
     assert_eq!(names(&listed), ["other", "test-live", "test-queue"]);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn long_unused_group_keeps_its_offsets_but_leaves_the_lists() {
+    let folder = tempfile::tempdir().unwrap();
+    let shim = Shim::build();
+    let variables = shim.variables();
+    let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    // With one shard, a single cleaning judges all groups.
+    let settings = [
+        "groups.offsets_partitions=1",
+        "groups.cleanup_interval_ms=50ms",
+        "groups.lag_interval_ms=50",
+        "groups.offsets_retention_overrides=brief=1d",
+    ];
+    let broker = Broker::start_set(&folder.path().join("data"), &settings, &variables);
+    run(&broker, "topic create v1 -p 1 -c retention.ms=-1").good();
+    broker.run_with(&["produce", "v1"], b"record\n").good();
+    create_group(&broker, "brief");
+    create_group(&broker, "monthly");
+    broker.metrics_until("both have series", |now| now.by_label(LAG, "group").len() == 2);
+
+    shim.shift_clock(9 * 24 * 3600);
+    broker.log_until("thalweg cluster resume-expiry 1");
+    run(&broker, "cluster resume-expiry 1").good();
+    broker.log_until("unused offsets have expired");
+    create_group(&broker, "daily");
+    broker.metrics_until("only the new group has series", |now| {
+        let series = [LAG, "thalweg_group_members"].map(|name| now.by_label(name, "group"));
+        series.iter().all(|groups| groups.keys().eq(["daily"]))
+    });
+    let listed = run(&broker, "group list --output json").good();
+    assert_eq!(names(&listed.json()), ["daily"]);
+    assert!(run(&broker, "group list").good().stderr.contains("leaves out 1 group"));
+    let all = run(&broker, "group list --all --output json").good().json();
+    assert_eq!(names(&all), ["daily", "monthly"]);
+    for (path, expected) in [("/v1/groups", listed.json()), ("/v1/groups?all=true", all)] {
+        let (_, body) = broker.get(path);
+        assert_eq!(names(&serde_json::from_str(&body).unwrap()), names(&expected));
+    }
+    assert_eq!(describe(&broker, "monthly")["lag_records"], 1);
+}
+
+#[test]
+fn description_claims_only_what_the_offsets_show() {
+    let (_folder, broker) = broker();
+    run(&broker, "group reset app --topic v1 --to-latest --execute").good();
+    let skipped = run(&broker, "group describe app").good().stdout;
+    assert!(skipped.contains("The group has committed up to the end of the log"), "{skipped}");
+
+    run(&broker, "consume v2 --group billing").good();
+    run(&broker, "topic delete v2 --purge --yes").good();
+    run(&broker, "topic create v2 -p 1").good();
+    broker.run_with(&["produce", "v2"], b"one\ntwo\n").good();
+    let replaced = describe(&broker, "billing");
+    assert_eq!(replaced["status"], "no-members", "{replaced}");
+    assert_eq!(replaced["lag_records"], 2);
+    assert_eq!(replaced["diagnosis"], "The group is behind, because it has no members");
 }
 
 /// The CPU time in nanoseconds of each of the broker's threads with this name.

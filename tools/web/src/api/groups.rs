@@ -44,6 +44,9 @@ pub(super) struct GroupFilter {
         r"^(records-deleted|beyond-end|no-leader|full-disk|unreadable|open-transaction|stuck-partition|restarting|paused|at-limit|no-members|unknown-topic|silent-member|locks-expire|idle-locks|unattended|rebalancing|unwritten-letters|held-by-key|retrying|hot-partition|slow-consumers|behind|catching-up|working|keeping-up|caught-up|between-runs|at-source|coordinating|no-commits|no-offsets|hidden-topics)$"
     )))]
     status: Vec<String>,
+    /// Also the groups that have had neither a member nor a commit for a week.
+    #[serde(default)]
+    all: bool,
     /// The order of the groups; by default `name`.
     sort: Option<GroupOrder>,
 }
@@ -67,9 +70,10 @@ async fn list(
     Query(wanted): Query<GroupFilter>,
 ) -> Result<Json<Vec<GroupSummary>>, HttpError> {
     let admin = caller.client().admin();
-    let listing =
+    let mut listing =
         groups::list(&admin, &wanted.states()?, &wanted.statuses()?, wanted.order()).await?;
     listing.check()?;
+    listing.items.retain(|group| wanted.all || !group.is_long_unused);
     Ok(Json(listing.items))
 }
 

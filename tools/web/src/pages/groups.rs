@@ -128,6 +128,8 @@ fn page(viewer: &Viewer, query: &Parameters, list: &List) -> Result<Response, Ht
         snapshot.figures.groups.iter().filter(|it| matches(&it.group)).collect();
     groups.retain(|group| (list.includes)(group));
     groups.retain(|group| status.is_none_or(|status| group.status == status));
+    // A search by name also finds the groups that nobody uses.
+    let hidden = groups.extract_if(.., |group| group.is_long_unused && query.q.is_empty()).count();
     sort.apply(&mut groups);
     let paging = Paging::new(query.page, groups.len());
     let body = html! {
@@ -141,6 +143,8 @@ fn page(viewer: &Viewer, query: &Parameters, list: &List) -> Result<Response, Ht
                 (listing.pages(paging))
             } @else if status.is_some() {
                 (ui::empty(&format!("No such {noun} has this status"), &html! {}))
+            } @else if hidden > 0 {
+                (ui::empty("No group is in use", &html! {}))
             } @else if query.q.is_empty() {
                 ((list.empty)(viewer))
             } @else {
@@ -152,6 +156,7 @@ fn page(viewer: &Viewer, query: &Parameters, list: &List) -> Result<Response, Ht
         span.dim {
             (count(groups.len(), noun)) " · "
             (count(groups.iter().map(|it| it.members.len()).sum::<usize>(), "member"))
+            @if hidden > 0 { " · " (hidden) " more, unused for a week, can be found by name" }
         }
     };
     let mut page = PageHead::new(list.section, list.title).summary(summary);
@@ -223,7 +228,9 @@ fn group_table(viewer: &Viewer, listing: &FilterAndOrder<'_>, groups: &[&Diagnos
         .column(heading("Status", Sort::Trouble), "", |group| group::status(viewer, group))
         .column("Topics", "spare dim wraps", |group| topics(group))
         .column(heading("Members", Sort::Members), "num wide", |group| grouped(group.members.len()))
-        .column(heading("Read/s", Sort::Read), "num wide", |group| ui::rate(group.read_per_second))
+        .column(heading("Committed/s", Sort::Read), "num wide", |group| {
+            ui::rate(group.read_per_second)
+        })
         .column("", "spare", |group| {
             ui::sparkline(&viewer.series(&Metric::GroupLag(group.group.clone())))
         })

@@ -33,7 +33,7 @@ async fn page(viewer: Viewer) -> Response {
     let all_topics: Vec<&MonitoredTopic> = snapshot.figures.topics.iter().collect();
     let mut topics: Vec<&MonitoredTopic> =
         all_topics.iter().copied().filter(|it| !it.internal).collect();
-    let mut groups: Vec<&Diagnosed> = snapshot.figures.groups.iter().collect();
+    let mut groups: Vec<&Diagnosed> = snapshot.figures.groups_in_use().collect();
     topics::Sort::Rate.apply(&mut topics);
     groups::Sort::Trouble.apply(&mut groups);
     let all = |href: &str, label: &str| html! { a href=(href) { (label) " →" } };
@@ -137,7 +137,7 @@ fn stats(snapshot: &Snapshot, topics: &[&MonitoredTopic]) -> Markup {
     figures.extend([
         ("Topics", Figure::count(topics.len())),
         ("Partitions", Figure::count(topics.iter().map(|it| it.partitions.len()).sum::<usize>())),
-        ("Groups", Figure::count(snapshot.figures.groups.len())),
+        ("Groups", Figure::count(snapshot.figures.groups_in_use().count())),
     ]);
     ui::stats(&figures)
 }

@@ -74,7 +74,7 @@ impl Viewer {
         Sidebar {
             counts: vec![
                 (Section::Topics, figures.topics.iter().filter(|it| !it.internal).count()),
-                (Section::Groups, figures.groups.len()),
+                (Section::Groups, figures.groups_in_use().count()),
                 (Section::Queues, figures.groups.iter().filter(|it| it.queue.is_some()).count()),
                 (Section::Brokers, self.snapshot.brokers().count()),
                 (Section::Moves, figures.moves.as_ref().map_or(0, |it| it.moves.len())),

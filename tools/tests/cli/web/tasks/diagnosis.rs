@@ -74,7 +74,7 @@ fn records_deleted_unread_are_reported() {
     commit(&http, "g", 100);
     line(&broker, "topic delete-records events --before 1000").good();
 
-    let sentence = "900 records were deleted before the group read them";
+    let sentence = "900 records were deleted before the group committed them";
     for described in [printed(&broker, "group describe g"), http.get("/v1/groups/g").json()] {
         assert_eq!(described["status"], "records-deleted");
         assert_eq!(described["diagnosis"], sentence);

@@ -111,7 +111,7 @@ async fn delete(
 fn overview(viewer: &Viewer, group: &Diagnosed) -> Markup {
     let series = |metric: fn(String) -> Metric| viewer.series(&metric(group.group.clone()));
     let lag = series(Metric::GroupLag);
-    let read = if group.queue.is_some() { "finished" } else { "read" };
+    let read = if group.queue.is_some() { "finished" } else { "committed" };
     let rates = [("written", series(Metric::GroupWritten)), (read, series(Metric::GroupRead))];
     html! {
         @if let Some(reason) = &viewer.snapshot.silence {
@@ -130,7 +130,7 @@ fn overview(viewer: &Viewer, group: &Diagnosed) -> Markup {
                 ("Lag", Figure::records(group.lag_records)),
                 ("Behind", Figure::age(group.age_ms())),
                 ("Written", Figure::rate(group.written_per_second)),
-                ("Read", Figure::rate(group.read_per_second)),
+                ("Committed", Figure::rate(group.read_per_second)),
                 ("Members", Figure::count(group.members.len())),
             ]))
         }
@@ -165,7 +165,7 @@ fn partitions(group: &MonitoredGroup, page: Option<usize>) -> Markup {
                 } @else {
                     th { "Partition" } th.num { "Committed" } th.num.spare { "High watermark" }
                     th.num { "Lag" } td.spare {} th.num { "Behind" } th.num.spare { "Written/s" }
-                    th.num.wide { "Read/s" } th.grow.wide { "Owner" }
+                    th.num.wide { "Committed/s" } th.grow.wide { "Owner" }
                 }
             } }
             tbody { @for it in paging.slice(&partitions) { (partition(it, lag_max, is_queue)) } }
