@@ -39,7 +39,7 @@ def find_the_group_that_missed_records(scene: Scene) -> None:
     with browser.loading():
         browser.click("#groups tbody a")
     browser.see("#diagnosis[data-cause=records-deleted]", "9 records were deleted")
-    browser.see("#partitions .finding", "9 records deleted unread")
+    browser.see("#partitions .finding", "9 records deleted uncommitted")
     scene.open("/")
     run("group", "delete", "tracking", "--yes")
     run("topic", "delete", "clicks", "--yes")

@@ -178,7 +178,8 @@ impl GroupSettings {
             return Err(match nearest(name, KEYS.iter().map(|key| key.name)) {
                 Some(known) => format!("there is no setting {name:?}; did you mean {known}?"),
                 None => format!(
-                    "there is no setting {name:?}; groups have the settings of queues, such as share.ordering"
+                    "there is no setting {name:?}; queues have settings such as share.ordering, and \
+                     consumer groups have consumer.offset.out.of.range"
                 ),
             });
         };

@@ -179,6 +179,9 @@ pub enum GroupError {
     /// A consumer must not take a position in a topic that is about to be replaced.
     #[error("{name}: another topic is about to take the name; ask again")]
     Held { name: String },
+    /// A member's offset may be below the log start, which only the partition's leader knows.
+    #[error("{name}: its leader has not named the log start; ask again")]
+    UnknownLogStart { name: String },
     /// The hold has ended, or the metadata of this broker does not have it yet.
     #[error("group {group:?}: the coordinator does not know the merge's hold of the newer topic")]
     UnknownHold { group: String },
@@ -258,7 +261,7 @@ impl GroupError {
             Self::AwaitsRebalance { .. } | Self::UnknownHold { .. } => {
                 ErrorCode::CoordinatorLoading
             }
-            Self::Held { .. } => ErrorCode::UnstableOffsets,
+            Self::Held { .. } | Self::UnknownLogStart { .. } => ErrorCode::UnstableOffsets,
             Self::Kind { .. }
             | Self::Protocols { .. }
             | Self::IsQueue { .. }

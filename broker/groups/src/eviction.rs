@@ -9,6 +9,7 @@
 //! first run  -> established: a member joins the empty group, or a commit comes an hour later
 //! ```
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use thalweg_progress::LONG_UNUSED;
@@ -42,10 +43,20 @@ pub(crate) fn evict(
     let group = groups.table.get(&found.group);
     let now = group.and_then(|group| judge(groups, context, &found.group, group, user));
     if now.as_ref() == Some(&found) {
+        let offsets = group.map(|group| offsets_as_text(group, context)).unwrap_or_default();
         offsets::delete_group(groups, context, &found.group)?;
-        groups.notices.evicted.push(found);
+        groups.notices.evicted.push((found, offsets));
     }
     Ok(())
+}
+
+/// Such as `orders:0=41 orders:1=7`, from which an operator can set the offsets again.
+fn offsets_as_text(group: &Group, context: &GroupContext<'_>) -> String {
+    let sorted: BTreeMap<_, _> = group.offsets.iter().collect();
+    let named = sorted.into_iter().map(|(topic_partition, committed)| {
+        format!("{}={}", context.name_of_partition(*topic_partition), committed.offset)
+    });
+    named.collect::<Vec<_>>().join(" ")
 }
 
 fn judge(

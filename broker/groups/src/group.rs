@@ -19,6 +19,7 @@ use thalweg_progress::{QueueProgress, SavedProgress};
 use thalweg_protocol::{
     GroupEpoch, LeaderEpoch, MemberEpoch, Offset, TimestampMs, TopicId, TopicPartition,
 };
+use thalweg_runtime::Monotonic;
 use thalweg_safeguards::defects::{Defect, planted};
 
 use crate::assignor::default_assignor;
@@ -49,10 +50,12 @@ pub(crate) struct Group {
     /// The topics that the group reads or waits for, by name.
     pub(crate) subscriptions: BTreeMap<Name, TopicSubscription>,
     pub(crate) starts: BTreeMap<TopicPartition, Start>,
-    /// The assignment that each used start serves. Not stored.
+    /// The assignment that each start serves until the group commits. Not stored.
     pub(crate) start_users: BTreeMap<TopicPartition, Assignment>,
     /// The offset up to which lost records of each partition were reported. Not stored.
     pub(crate) reported_losses: BTreeMap<TopicPartition, Offset>,
+    /// The time since which the leader of each partition has not named its log start. Not stored.
+    pub(crate) silent_leaders: BTreeMap<TopicPartition, Monotonic>,
     /// By member. Not stored.
     pub(crate) connections: BTreeMap<Name, MemberConnection>,
     /// The time of its first commit, as long as the group has run only once.

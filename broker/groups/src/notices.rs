@@ -14,8 +14,8 @@ pub struct Notices {
     /// answers to [`ShardState::note_log_ranges`](crate::ShardState::note_log_ranges).
     pub wanted_ranges: BTreeMap<Name, Vec<TopicPartition>>,
     pub lost_ranges: Vec<LostRange>,
-    /// The groups that were deleted to make room.
-    pub evicted: Vec<EvictableGroup>,
+    /// The groups that were deleted to make room, each with its offsets as text.
+    pub evicted: Vec<(EvictableGroup, String)>,
 }
 
 /// Offsets that were deleted before a group had committed them.

@@ -185,7 +185,8 @@ pub(crate) fn fetch(
     }
     let assignments = starts::assignments_of_sender(groups, context, fetch);
     let mut owned = offsets.iter_mut().filter_map(|(topic_partition, result)| {
-        Some(((*topic_partition, assignments.get(topic_partition)?), result.as_mut().ok()?))
+        let assigned = (*topic_partition, assignments.get(topic_partition)?);
+        result.is_ok().then_some((assigned, result))
     });
     if fetch.log_ranges.is_none() {
         let wanted: Vec<_> =
@@ -194,8 +195,9 @@ pub(crate) fn fetch(
             return Ok(ShardResponse::NeedsLogRanges(wanted));
         }
     }
-    for (assigned, offset) in owned {
-        *offset = starts::resume(groups, context, fetch, assigned, offset.clone());
+    for (assigned, result) in owned {
+        let resume = |stored| starts::resume(groups, context, fetch, assigned, stored);
+        *result = result.clone().and_then(resume);
     }
     Ok(ShardResponse::Offsets(offsets))
 }

@@ -185,10 +185,11 @@ pub(crate) fn advance(
     if let Some(next) = next {
         let name: Name = beat.group.as_str().into();
         let gains = |member: &mut Member| !next.assigned.minus(&member.owned()).is_empty();
-        if groups.member(&name, &id).is_some_and(gains) || is_new_member {
-            starts::expect_fetch(groups, context, &name, &id);
+        let is_gain = groups.member(&name, &id).is_some_and(gains) || is_new_member;
+        groups.write(ShardRecord::Current(Arc::clone(&name), Arc::clone(&id), Some(next)));
+        if is_gain {
+            starts::note_assignment(groups, context, &name, &id);
         }
-        groups.write(ShardRecord::Current(Arc::clone(&name), id, Some(next)));
         count_unowned(groups, context, &name);
     }
     assignment(groups, context, beat).ok_or_else(unknown)

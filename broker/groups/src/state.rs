@@ -296,6 +296,7 @@ impl Groups {
     ) {
         let Some(group) = self.table.get_mut(name).filter(|it| !it.is_queue()) else { return };
         group.reported_losses.remove(&topic_partition);
+        group.silent_leaders.remove(&topic_partition);
         let has_start = group.starts.contains_key(&topic_partition);
         let is_long = |first: TimestampMs| context.wall.since(first) > FIRST_RUN_MS_MAX;
         let is_long_run = group.first_commit_time.is_some_and(is_long);

@@ -49,7 +49,7 @@ declare_metrics! {
         lag_max: Gauge = "thalweg_group_lag_max_seconds", Seconds, ["group"],
             "The greatest known age of a next record in any partition of the group.";
         lag_limit: Gauge = "thalweg_group_lag_limit_seconds", Seconds, ["group"],
-            "The age up to which unread records are normal for the group: about two of its intervals between commits or runs.";
+            "The age up to which uncommitted records are normal for the group: about two of its intervals between commits or runs.";
         catching_up: Gauge = "thalweg_group_catching_up", Count, ["group"],
             "1 while the group's lag shrinks steadily, otherwise 0.";
         stuck: Gauge = "thalweg_group_stuck_seconds", Seconds, ["group"],

@@ -305,7 +305,7 @@ impl Member<'_> {
 /// Describes the records that the group misses because its committed offset is not in the log.
 fn missing(wanted: Offset, next: Offset) -> String {
     match next.since(wanted) {
-        count @ 1.. => format!("up to {count} records were deleted unread"),
+        count @ 1.. => format!("up to {count} records were deleted before their commit"),
         _ => "the log has lost its end".to_owned(),
     }
 }

@@ -10,7 +10,7 @@ use thalweg_protocol::{MemberEpoch, TopicId, TopicPartition};
 use thalweg_safeguards::defects::{Defect, planted};
 
 use super::consumer_protocol::{
-    CONSUMER, assigned_partitions, existing_partitions, subscribed_topics,
+    CONSUMER, assigned_partitions, claimed_partitions, existing_partitions, subscribed_topics,
 };
 use super::rebalance::preferred_protocol;
 use super::request::{Joined, JoinedMember, SyncGroup, Synced};
@@ -143,6 +143,14 @@ impl Group {
         let members =
             members.filter_map(|(id, member)| Some((id, &member.stored.as_ref()?.client)));
         members.chain(self.classic.newest().map(|(id, stored)| (id, &stored.client)))
+    }
+
+    /// The partitions that a classic member went on reading when it joined.
+    pub(crate) fn claimed(&self, id: &Name, topics: &dyn ClusterTopics) -> Partitions {
+        let stored = self.classic.members.get(id).and_then(|member| member.stored.as_ref());
+        let protocol = stored.and_then(|stored| stored.protocols.first());
+        let claimed = protocol.map(|protocol| claimed_partitions(&protocol.subscription));
+        existing_partitions(claimed.unwrap_or_default(), topics)
     }
 
     /// The partitions that a member of either protocol was assigned last, each with the generation

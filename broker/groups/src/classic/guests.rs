@@ -135,7 +135,7 @@ pub(crate) fn sync(
     sync: &SyncGroup,
 ) -> Result<ShardResponse, GroupError> {
     let (name, id) = enter_generation(groups, context, sync.into())?;
-    starts::expect_fetch(groups, context, &name, &id);
+    starts::note_assignment(groups, context, &name, &id);
     // Otherwise the guest would begin to read, only to stop at its next heartbeat.
     if try_make_classic(groups, context, &name) {
         return Err(rebalancing(&name));

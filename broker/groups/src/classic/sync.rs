@@ -19,7 +19,7 @@ use crate::options::GroupContext;
 use crate::pending::Waiter;
 use crate::record::{Name, ShardRecord};
 use crate::request::{Commit, ShardResponse};
-use crate::starts::expect_fetch;
+use crate::starts::note_assignment;
 use crate::state::Groups;
 
 /// Returns a member's assignment. Pending until the leader has sent it.
@@ -30,7 +30,7 @@ pub(crate) fn sync(
 ) -> Result<ShardResponse, GroupError> {
     check_named_group(&sync.group)?;
     let (name, id) = enter_generation(groups, context, sync.into())?;
-    expect_fetch(groups, context, &name, &id);
+    note_assignment(groups, context, &name, &id);
     let rebalancing = || GroupError::Rebalancing { group: sync.group.clone() };
     let group = groups.table.get_mut(&name).ok_or_else(rebalancing)?;
     // Check this first, because each former guest knows its own assignor as the group's
@@ -120,6 +120,7 @@ fn assign(
         let assignment = assignment.map_or(nothing, |bytes| own(bytes));
         let stored = StoredAssignment { generation, assignment };
         groups.write(ShardRecord::Assignment(Arc::clone(name), Arc::clone(id), Some(stored)));
+        note_assignment(groups, context, name, id);
     }
     for id in &members {
         let Some(group) = groups.table.get_mut(name) else { continue };

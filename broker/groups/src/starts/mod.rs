@@ -34,7 +34,7 @@ mod subscriptions;
 pub use connection::ClientConnection;
 pub(crate) use connection::{Assignment, MemberConnection};
 pub use log_range::{LogRange, LogRanges};
-pub(crate) use members::{assignments_of_sender, expect_fetch, note_connection};
+pub(crate) use members::{assignments_of_sender, note_assignment, note_connection};
 pub(crate) use resume::resume;
 pub use stored::{Start, TopicSubscription};
 pub(crate) use subscriptions::{follow_all_subscriptions, follow_subscriptions, note_log_ranges};

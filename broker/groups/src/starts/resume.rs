@@ -5,22 +5,29 @@
 //! | a commit within the log, or a negative commit | that commit |
 //! | a commit below the log start | the log start, unless the group or the client wants the error |
 //! | no commit, and a start below which no record is left | the start, or the log start above it |
+//! | a commit or a start, but the leader is silent | an error, so that it asks again; after a minute, that offset |
 //! | otherwise | no offset, so that it begins where its client says |
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use super::connection::Assignment;
 use super::log_range::LogRange;
 use super::stored::Start;
+use crate::error::GroupError;
 use crate::limits::has_room_for_starts;
 use crate::notices::LostRange;
 use crate::options::GroupContext;
 use crate::record::Name;
 use crate::request::{CommittedOffset, FetchOffsets};
 use crate::state::Groups;
+
+/// The time for which a member has to ask again while a leader is silent. Clients hold their other
+/// new partitions back meanwhile, so the wait must end.
+const LEADER_WAIT_MAX: Duration = Duration::from_mins(1);
 
 /// The offset for the owner of a partition. `stored` is what any other client would get.
 pub(crate) fn resume(
@@ -29,9 +36,9 @@ pub(crate) fn resume(
     fetch: &FetchOffsets,
     (topic_partition, assignment): (TopicPartition, &Assignment),
     stored: CommittedOffset,
-) -> CommittedOffset {
+) -> Result<CommittedOffset, GroupError> {
     let Some((name, group)) = groups.table.get_key_value(fetch.group.as_str()) else {
-        return stored;
+        return Ok(stored);
     };
     let name = Arc::clone(name);
     let range = fetch.log_ranges.as_ref().and_then(|ranges| ranges.get(&topic_partition)).copied();
@@ -42,21 +49,41 @@ pub(crate) fn resume(
         let start = use_start(groups, context, &name, (topic_partition, assignment), range);
         CommittedOffset { offset: start.unwrap_or(Offset::NONE), ..stored }
     };
-    let log_start = range.map_or(Offset::ZERO, |range| range.log_start);
-    if !(Offset::ZERO..log_start).contains(&position.offset) {
-        return position;
+    // Thalweg's own clients find the log start themselves, if their options say so.
+    let is_kafkas = fetch.follows_names;
+    let wants_error = || context.topics.wants_out_of_range_error(&name);
+    let is_awaited = awaits_leader(groups, context, &name, topic_partition, range.is_none());
+    if is_awaited && position.offset >= Offset::ZERO && is_kafkas && !wants_error() {
+        let name = context.name_of_partition(topic_partition);
+        return Err(GroupError::UnknownLogStart { name });
     }
-    // Thalweg's own clients get the commit, because they choose by an option of their own.
-    let keeps_commit = has_commit && !fetch.follows_names;
-    if context.topics.wants_out_of_range_error(&name) {
-        return position;
+    let log_start = range.map_or(Offset::ZERO, |range| range.log_start);
+    if !(Offset::ZERO..log_start).contains(&position.offset) || wants_error() {
+        return Ok(position);
     }
     report_loss(groups, context, &name, topic_partition, position.offset..log_start);
-    if keeps_commit {
-        return position;
+    if has_commit && !is_kafkas {
+        return Ok(position);
     }
     // With the epoch of the deleted record, a client would suspect a truncation.
-    CommittedOffset { offset: log_start, leader_epoch: LeaderEpoch::UNCHECKED, ..position }
+    Ok(CommittedOffset { offset: log_start, leader_epoch: LeaderEpoch::UNCHECKED, ..position })
+}
+
+/// Whether a leader is silent, but not for so long that members should go on without its answer.
+fn awaits_leader(
+    groups: &mut Groups,
+    context: &GroupContext<'_>,
+    name: &Name,
+    topic_partition: TopicPartition,
+    is_silent: bool,
+) -> bool {
+    let Some(group) = groups.table.get_mut(name) else { return false };
+    if !is_silent {
+        group.silent_leaders.remove(&topic_partition);
+        return false;
+    }
+    let since = group.silent_leaders.entry(topic_partition).or_insert(context.now);
+    context.now.since(*since) < LEADER_WAIT_MAX
 }
 
 /// Returns the group's start if it applies. Stores a start if this assignment counts as the first.
@@ -77,8 +104,9 @@ fn use_start(
     if stored.is_none() && !has_room_for_starts(name, group) {
         return None;
     }
-    let is_repeated = group.start_users.get(&topic_partition) == Some(assignment);
-    let valid = stored.filter(|start| has_committed || is_repeated || !start.is_used);
+    let user = group.start_users.get(&topic_partition);
+    let serves = |start: &Start| user.map_or(!start.is_used, |user| user == assignment);
+    let valid = stored.filter(|start| has_committed || serves(start));
     let start = valid.or_else(|| range.map(Start::at_end_of));
     let start = start.map(|start| Start { is_used: start.is_used || !has_committed, ..start });
     if start.is_some() && !has_committed {

@@ -183,7 +183,11 @@ fn add_start(groups: &mut Groups, name: &Name, topic_partition: TopicPartition, 
 }
 
 fn forget_unneeded_starts(groups: &mut Groups, context: &GroupContext<'_>, name: &Name) {
-    let Some(group) = groups.table.get(name) else { return };
+    let Some(group) = groups.table.get_mut(name) else { return };
+    let exists = |it: &TopicPartition| context.topics.name_of(it.topic).is_some();
+    group.start_users.retain(|topic_partition, _| exists(topic_partition));
+    group.reported_losses.retain(|topic_partition, _| exists(topic_partition));
+    group.silent_leaders.retain(|topic_partition, _| exists(topic_partition));
     let subscribed: BTreeSet<TopicId> = group.subscriptions.values().map(|it| it.topic).collect();
     let is_needed =
         |topic: TopicId| subscribed.contains(&topic) || context.topics.is_trashed(topic);

@@ -21,6 +21,7 @@ use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset};
 use thalweg_runtime::run_blocking;
 use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_safeguards::invariants::Violation;
+use thalweg_units::timestamp;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -284,10 +285,11 @@ impl Serving {
                 "offsets were deleted before the group committed them; it continues at the log start"
             );
         }
-        for evicted in notices.evicted {
+        for (evicted, offsets) in notices.evicted {
+            let unused_since = timestamp::print(evicted.unused_since);
             metrics.evicted.increment(1);
             tracing::info!(
-                group = %evicted.group, unused_since = %evicted.unused_since,
+                group = %evicted.group, %unused_since, offsets,
                 "an unused group was deleted to make room for a new group (groups.groups_max)"
             );
         }

@@ -56,7 +56,7 @@ fn fixed_advice(group: &MonitoredGroup, status: Status) -> Option<&'static str> 
             "Its members share work through it, so it has no offsets and no lag."
         }
         Status::RecordsDeleted => {
-            "Retention or a request has deleted them, and members continue at the log start. The number counts offsets, so it includes the markers of \
+            "Retention or a request has deleted them. The number counts offsets, so it includes the markers of \
              transactions and records that compaction had removed. Publish the records again if their source still has \
              them, and raise the retention if the group needs more time."
         }

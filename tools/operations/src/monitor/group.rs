@@ -29,7 +29,7 @@ pub struct MonitoredGroup {
     pub group: String,
     pub state: &'static str,
     pub lag_records: Option<i64>,
-    /// The age of the next unread record in the partition with the largest lag.
+    /// The age of the next uncommitted record in the partition with the largest lag.
     pub lag_ms: Option<i64>,
     /// Growth of the lag in records per second.
     pub lag_trend: Option<Rate>,
@@ -420,7 +420,7 @@ impl PartitionProblems {
     pub fn note(&self) -> String {
         let deleted = values::count(self.deleted_records, "record");
         let notes = [
-            (self.deleted_records > 0).then(|| format!("{deleted} deleted unread")),
+            (self.deleted_records > 0).then(|| format!("{deleted} deleted uncommitted")),
             self.is_beyond_end.then(|| "beyond the log end".to_owned()),
             self.is_held.then(|| format!("waits for {}", self.transaction())),
         ];

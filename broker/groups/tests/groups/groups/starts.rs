@@ -7,9 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use fastrand::Rng;
 use thalweg_groups::{
-    ClientConnection, ClientInfo, Commit, CommitItem, ConnectionNumber, DeleteOffsets,
-    FetchOffsets, GroupContext, GroupOptions, Heartbeat, JoinGroup, LeaveGroup, Leaver, LogRange,
-    LogRanges, MemberProtocol, Request, Round, ShardRecord, ShardResponse, ShardState, SyncGroup,
+    ClientConnection, ClientInfo, Commit, CommitItem, CommittedOffset, ConnectionNumber,
+    DeleteOffsets, FetchOffsets, GroupContext, GroupError, GroupOptions, Heartbeat, JoinGroup,
+    LeaveGroup, Leaver, LogRange, LogRanges, MemberProtocol, Request, Round, ShardRecord,
+    ShardResponse, ShardState, SyncGroup,
 };
 use thalweg_harness::histories::{self, GuaranteeResult};
 use thalweg_harness::totals;
@@ -23,6 +24,8 @@ use super::world::topic_partition;
 
 const DAY_MS: u64 = 86_400_000;
 const NONE: i64 = -1;
+/// Stands for the error after which a client asks again.
+const AGAIN: i64 = -88;
 
 /// The only member of the group `g`, which reads the topic `t`, and the logs of that topic.
 struct Reader {
@@ -31,6 +34,8 @@ struct Reader {
     /// The number of its runs, which is also that of its connection.
     run: u64,
     epoch: i32,
+    /// The partitions that a cooperative member goes on reading while it joins.
+    kept_partitions: usize,
     consumer_since: Option<Monotonic>,
     commits_first_position: bool,
     has_safe_defaults: bool,
@@ -47,6 +52,7 @@ impl Reader {
             is_classic,
             run: 0,
             epoch: 0,
+            kept_partitions: 0,
             consumer_since: None,
             commits_first_position: false,
             has_safe_defaults: true,
@@ -167,7 +173,9 @@ impl Reader {
             self.epoch = answer.epoch.get();
             return;
         }
-        let subscription = consumer_bytes(topic, None);
+        let kept = consumer_bytes(topic, Some(self.kept_partitions));
+        // The kept partitions have the form of an assignment without its version.
+        let subscription = [&consumer_bytes(topic, None)[..], &kept[2..]].concat().into();
         let answer = self.ask(Request::Join(Box::new(JoinGroup {
             group: "g".to_owned(),
             member: if self.epoch == 0 { String::new() } else { member.clone() },
@@ -239,7 +247,12 @@ impl Reader {
                     fetch.log_ranges = Some(self.ranges(&wanted));
                 }
                 ShardResponse::Offsets(offsets) => {
-                    return offsets.into_iter().map(|(_, it)| it.unwrap().offset.get()).collect();
+                    let offset = |result| match result {
+                        Ok(CommittedOffset { offset, .. }) => offset.get(),
+                        Err(GroupError::UnknownLogStart { .. }) => AGAIN,
+                        Err(error) => panic!("{error}"),
+                    };
+                    return offsets.into_iter().map(|(_, result)| offset(result)).collect();
                 }
                 other => panic!("{other:?}"),
             }
@@ -402,6 +415,28 @@ fn start_serves_one_assignment_until_the_first_commit() {
 }
 
 #[test]
+fn assignment_uses_a_start_up_even_if_its_member_seeks() {
+    let mut reader = Reader::new(true);
+    reader.create(&[0]);
+    reader.run = 1;
+    reader.join("t");
+    reader.produce(100);
+    reader.join("t");
+    assert_eq!(reader.offsets(), [NONE]);
+}
+
+#[test]
+fn listing_after_a_cooperative_rebalance_gets_the_commits() {
+    let mut reader = Reader::new(true);
+    reader.create(&[0, 0]);
+    reader.start();
+    reader.commit(0, 0);
+    reader.kept_partitions = 2;
+    reader.join("t");
+    assert_eq!(reader.listed(), [0, NONE]);
+}
+
+#[test]
 fn library_that_commits_its_first_position_gets_no_offset() {
     in_both_protocols(|mut reader| {
         reader.commits_first_position = true;
@@ -451,15 +486,22 @@ fn member_is_recognised_on_a_new_connection() {
 }
 
 #[test]
-fn silent_leader_costs_no_start() {
+fn member_waits_a_minute_for_a_silent_leader() {
     in_both_protocols(|mut reader| {
         reader.create(&[0, 0]);
         reader.start();
         reader.commit(0, 0);
         reader.stop();
         reader.produce(100);
+        reader.delete_below(0, 5);
         reader.leaders_answer = false;
-        assert_eq!(reader.start(), [0, 0]);
+        assert_eq!(reader.start(), [AGAIN, AGAIN]);
+        reader.leaders_answer = true;
+        assert_eq!(reader.offsets(), [5, 0]);
+        reader.leaders_answer = false;
+        assert_eq!(reader.offsets(), [AGAIN, AGAIN]);
+        reader.tester.now += 60_000;
+        assert_eq!(reader.offsets(), [0, 0]);
     });
 }
 

@@ -80,7 +80,7 @@ fn records_deleted_unread_are_reported() {
         assert_eq!(described["diagnosis"], sentence);
         assert_eq!(described["partitions"][0]["deleted_records"], 900);
     }
-    let page = await_note(&broker, &http, "900 records deleted unread");
+    let page = await_note(&broker, &http, "900 records deleted uncommitted");
     assert!(text(&page, "diagnosis").contains(sentence), "{page}");
     await_metric(&http, "deleted_unread_records", "g", 900);
 

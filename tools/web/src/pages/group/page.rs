@@ -135,7 +135,7 @@ fn overview(viewer: &Viewer, group: &Diagnosed) -> Markup {
             ]))
         }
         @if group.lag_ms >= Some(EXPLAINED_AGE_MS_MIN) {
-            p.dim { "“Behind” goes by the timestamps of the unread records. A producer may have set them to the time of an old event." }
+            p.dim { "“Behind” goes by the timestamps of the uncommitted records. A producer may have set them to the time of an old event." }
         }
         div.charts {
             (ui::chart("Lag in records", &[("lag", lag)]))
