@@ -11,8 +11,8 @@ fetch_kafka() {
     done
     kafka_version=${KAFKA_VERSION:-$(sed -n 's|.*<kafka.version>\(.*\)</kafka.version>.*|\1|p' "$pom")}
     kafka_jars=$PWD/target/dump-tool/kafka-$kafka_version
-    # No comparison needs MirrorMaker.
-    [ "$kafka_version" = "$kafka_reference" ] || profiles=(-Pmirror-maker)
+    # No comparison needs MirrorMaker or a connector.
+    [ "$kafka_version" = "$kafka_reference" ] || profiles=(-Pconnect)
     # Kafka 2 and 3 bring loggers that would compete with slf4j-simple.
     fetch_jars "$pom" "$kafka_jars" "${profiles[@]}" "-Dkafka.version=$kafka_version" -DexcludeArtifactIds=slf4j-reload4j,slf4j-log4j12
 }

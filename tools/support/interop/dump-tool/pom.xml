@@ -29,11 +29,6 @@
       <artifactId>kafka-streams</artifactId>
       <version>${kafka.version}</version>
     </dependency>
-    <dependency><!-- Connect's sink for files, for `make diagnoses` -->
-      <groupId>org.apache.kafka</groupId>
-      <artifactId>connect-file</artifactId>
-      <version>${kafka.version}</version>
-    </dependency>
     <dependency><!-- so that warnings of Kafka's classes are seen, and count as complaints -->
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
@@ -43,11 +38,16 @@
 
   <profiles>
     <profile>
-      <id>mirror-maker</id>
+      <id>connect</id>
       <dependencies>
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-mirror</artifactId>
+          <version>${kafka.version}</version>
+        </dependency>
+        <dependency><!-- Connect's sink for files, for `make diagnoses` -->
+          <groupId>org.apache.kafka</groupId>
+          <artifactId>connect-file</artifactId>
           <version>${kafka.version}</version>
         </dependency>
       </dependencies>
