@@ -150,7 +150,7 @@ topic_settings! {
     delete_retention_ms: i64 = "delete.retention.ms", DAY_MS, Ms (0, i64::MAX),
         "a time of 0 ms or more (such as 86400000 or 1d)", removes_data: true;
     /// When acks=all is acknowledged: once every in-sync replica has synced the batch to disk, or
-    /// has it in memory as in Kafka.
+    /// has it in memory as in Kafka. In a synced topic, Kafka's acks=1 means acks=all.
     durability: Durability = "durability", Durability::Synced, Count ANY,
         "\"synced\" or \"replicated\"";
     /// The longest time until a record is on disk with durability=replicated, in ms. It is never
@@ -193,9 +193,9 @@ topic_settings! {
     /// The minimum time for which compaction keeps a record, in ms.
     min_compaction_lag_ms: i64 = "min.compaction.lag.ms", 0, Ms (0, i64::MAX),
         "a time of 0 ms or more (such as 60000 or 1min)", removes_data: true;
-    /// The minimum number of in-sync replicas for acks=all. With fewer, such batches are refused.
-    /// If it is set nowhere, a new topic with three or more replicas gets 2. A value above the
-    /// number of replicas counts as that number.
+    /// The minimum number of in-sync replicas for acks=all. With fewer, such batches are refused,
+    /// and in a synced topic also those with Kafka's acks=1. If it is set nowhere, a new topic with
+    /// three or more replicas gets 2. A value above the number of replicas counts as that number.
     min_insync_replicas: i32 = "min.insync.replicas", 1, Count (1, I32_MAX),
         "a whole number from 1 to 2147483647";
     /// Whether disk blocks for segments are preallocated, in growing steps.

@@ -11,7 +11,7 @@ mod compression;
 mod connection;
 mod consumer_groups;
 mod damage;
-mod data;
+pub mod data;
 mod defects;
 mod fetch;
 mod group_errors;

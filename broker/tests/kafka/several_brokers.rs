@@ -1,6 +1,7 @@
 //! Two brokers: clients that ask the wrong one, tools that ask a follower on purpose, and a broker
 //! that is away.
 
+use thalweg_client::AlterTopic;
 use thalweg_config::Address;
 use thalweg_harness::{until, until_async};
 use thalweg_protocol::kafka::create_topics::{
@@ -223,4 +224,28 @@ async fn stopped_broker_is_listed_as_fenced_and_offline() {
     let after = client.topic(12, "events").await.partitions.remove(0);
     assert_eq!((after.leader_id, after.offline_replicas), (BrokerId::NONE, vec![stopped]));
     assert!(after.leader_epoch >= before.leader_epoch, "{}", after.leader_epoch);
+}
+
+/// With the default minimum, a topic with two replicas needs only one of them.
+#[tokio::test]
+async fn acks_1_needs_the_minimum_only_in_a_synced_topic() {
+    let mut brokers = start().await;
+    create_events(&brokers, vec![id(&brokers[1]), id(&brokers[0])]).await;
+    brokers[0].stop();
+    let admin = brokers[1].client().admin();
+    let mut client = KafkaClient::connect(&brokers[1]).await;
+    let mut write = async || {
+        let response = client.call(7, &produce(1, &[("events", batch(&["v"]))])).await;
+        response.responses[0].partition_responses[0].error_code
+    };
+    assert_eq!(write().await, ErrorCode::NONE);
+
+    for (key, value, expected) in [
+        ("min.insync.replicas", "2", ErrorCode::NOT_ENOUGH_REPLICAS),
+        ("durability", "replicated", ErrorCode::NONE),
+    ] {
+        admin.alter_topic(AlterTopic::new("events").set(key, value)).await.unwrap();
+        until_async(&format!("{key}={value} is in force"), async || write().await == expected)
+            .await;
+    }
 }

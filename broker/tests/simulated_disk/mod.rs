@@ -6,6 +6,7 @@
 //! build must pass it, and the same build with the defect must fail. A defect on one thread is
 //! planted there; one in the threads of a broker is planted in a child process of this test binary.
 
+mod acks;
 mod burst;
 mod cold;
 mod covered;

@@ -26,7 +26,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use thalweg_auth::Rights;
 use thalweg_partition::{
-    Accepted, AppendAttempt, Gathering, Partition, PartitionError, append_together,
+    Accepted, AppendAttempt, Gathering, Partition, PartitionError, ReplicaDurability,
+    append_together,
 };
 use thalweg_protocol::batch::{BriefCheck, Scratch};
 use thalweg_protocol::mirror::MIGRATION_TOPIC;
@@ -56,6 +57,9 @@ pub enum Acks {
     None,
     /// When the leader has written the records.
     Leader,
+    /// As with `All` in a `synced` topic, and as with `Leader` in a `replicated` topic. This is
+    /// Kafka's `acks=1`, which some clients send by default, so that nobody has chosen its risk.
+    ByDurability,
     /// When the records are committed.
     All,
 }
@@ -146,7 +150,10 @@ impl Call for Request {
     }
 
     /// Appends all batches, then waits for their commit if the producer demands that.
-    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
+    fn begin(mut self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
+        if self.acts_as_acks_all(&services) {
+            self.acks = Acks::All;
+        }
         let queue = &context.append_queue;
         let is_queued = may_queue(&self) && (context.is_pipelined || queue.has_batches());
         // This request must not overtake the queued batches of earlier requests.
@@ -171,6 +178,17 @@ impl Call for Request {
 }
 
 impl Request {
+    /// Whether the durability of their topics makes all batches wait for their commit. They may
+    /// then be queued and paced, too.
+    fn acts_as_acks_all(&self, services: &Services) -> bool {
+        let waits = |item: &ProduceItem| {
+            services.table.get(item.partition).is_ok_and(|partition| is_synced(&partition))
+        };
+        self.acks == Acks::ByDurability
+            && self.transaction.is_none()
+            && self.items.iter().all(waits)
+    }
+
     /// Whether its sync and replication may wait for a round. With a weaker `acks`, acknowledged
     /// records would have a single copy for longer. A transaction would wait in each of its steps.
     fn may_be_paced(&self) -> bool {
@@ -406,16 +424,7 @@ impl Appending {
         batch: CheckedBatch,
         now: TimestampMs,
     ) -> Result<AppendAttempt, Failure> {
-        // Whether the response waits for the commit. For `Acks::Leader`, see
-        // `Idempotence::Lenient`.
-        let waits = match self.acks {
-            Acks::All => true,
-            // Tests expect an acknowledged record in the end offset, as a single Kafka has it.
-            // Without syncs, the wait is short.
-            Acks::Leader if services.config.is_temporary && partition.commits_alone() => true,
-            Acks::Leader => batch.header().is_idempotent(),
-            Acks::None => false,
-        };
+        let waits = self.waits_for_commit(services, partition, &batch);
         let batch = self.admit(services, partition, batch)?;
         let header = batch.header();
         if header.attributes.is_transactional() && self.is_foreign(services, header.producer) {
@@ -437,6 +446,25 @@ impl Appending {
             return Err(PartitionError::MaybeLost { name: partition.to_string() }.into());
         }
         Ok(attempt)
+    }
+
+    /// Whether the response waits for the commit of this batch.
+    fn waits_for_commit(
+        &self,
+        services: &Services,
+        partition: &Partition,
+        batch: &CheckedBatch,
+    ) -> bool {
+        match self.acks {
+            Acks::All => true,
+            Acks::None => false,
+            Acks::ByDurability if is_synced(partition) => true,
+            // Tests expect an acknowledged record in the end offset, as a single Kafka has it.
+            // Without syncs, the wait is short.
+            _ if services.config.is_temporary && partition.commits_alone() => true,
+            // See `Idempotence::Lenient`.
+            Acks::Leader | Acks::ByDurability => batch.header().is_idempotent(),
+        }
     }
 
     /// Checks the batch's producer against the request.
@@ -540,6 +568,10 @@ impl Appending {
             _ => Started::pending(wait(response, self.waiting, self.timeout)),
         }
     }
+}
+
+fn is_synced(partition: &Partition) -> bool {
+    partition.durability() == ReplicaDurability::Synced
 }
 
 /// The partition, unless clients must not write to it here.

@@ -2,6 +2,7 @@
 //!
 //! Differences from Kafka:
 //!
+//! - In a `synced` topic, `acks=1` waits like `acks=all`.
 //! - An idempotent producer that continues in a topic that was deleted and created again, or after
 //!   all data was deleted: Its first batch gets `LEADER_NOT_AVAILABLE` until it was sent three
 //!   times. All clients do that by themselves. The batch before it may still be on its way. Kafka
@@ -83,7 +84,7 @@ impl Translate for ProduceRequest {
         }
         let acks = match acks {
             0 => Acks::None,
-            1 => Acks::Leader,
+            1 => Acks::ByDurability,
             -1 => Acks::All,
             other => {
                 let message = format!("acks is {other}; expected -1 (all), 0 (none) or 1 (leader)");

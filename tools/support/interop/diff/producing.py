@@ -55,7 +55,7 @@ def produce_one(script: Script, topic: Topic, partition: Partition, acks: int = 
 
 
 def produce_to_leader(script: Script) -> None:
-    """Thalweg shows a record with acks=1 after its sync, for which the second request waits."""
+    """A record with acks=1 must get the same offset, and so must the record after it."""
     topic = script.topic()
     partition = script.partitions(topic)[0]
     produce_one(script, topic, partition, acks=1)
