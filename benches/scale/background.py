@@ -17,13 +17,15 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
 import processes
-from calls import REPLICATED, await_write, create, produce, produce_request, topic
+from calls import REPLICATED, await_write, create, produce, produce_each, produce_request, topic
 from processes import ENVIRONMENT, Broker, number_in, single_broker
 from rounds import Costs, Failure, report, shrunk, wait_for
 from wire import Connection, batch, crc32c, int64, sized, varint
 
 BEFORE = os.environ.get("BEFORE")
 LOGS = 4
+# Enough requests that the time of a sync does not limit the rate of a load.
+IN_FLIGHT = 128
 # With fewer than 64 records, all records of a batch have the same size.
 BATCH_RECORDS = 60
 NUMBER_BITS = 14
@@ -91,8 +93,9 @@ def compacted_bytes(workers: int) -> float:
         connection = create_logs(broker, logs, "cleanup.policy=compact", "segment.bytes=2097152")
         batches = KeyedBatches(88)
         for log in range(logs):
-            for number in range(shrunk(4000)):
-                produce(connection, produce_request(f"t{log}", batches.get(number % 2000), acks=1))
+            records = (batches.get(number % 2000) for number in range(shrunk(4000)))
+            frames = (produce_request(f"t{log}", each) for each in records)
+            produce_each(connection, frames, IN_FLIGHT)
         # All logs are due in the first round after the restart.
         broker.stop()
         broker.command.append("--set=storage.compaction_check_interval_ms=3s")
@@ -136,17 +139,23 @@ def under_load(
     seconds = int(os.environ.get("LOAD_SECONDS") or seconds)
     batches = KeyedBatches(1024)
     samples: list[float] = []
-    written = sent = 0
-    with live_producer(broker, seconds) as p99_ms:
+    written = 0
+
+    def load() -> Iterator[bytes]:
+        nonlocal written
+        sent = 0
         began = time.monotonic()
         while (elapsed := time.monotonic() - began) < seconds:
             if elapsed >= len(samples):
                 samples.append(backlog(written))
             time.sleep(max(0, written / rate - elapsed))
             records = batches.get(sent)
-            produce(connection, produce_request(f"t{sent % LOGS}", records, acks=1))
+            yield produce_request(f"t{sent % LOGS}", records)
             written += len(records)
             sent += 1
+
+    with live_producer(broker, seconds) as p99_ms:
+        produce_each(connection, load(), IN_FLIGHT)
         latency = p99_ms()
     third = len(samples) // 3
     growth = (min(samples[-third:]) - min(samples[-2 * third : -third])) / (seconds / 3)

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from contextlib import closing
+from itertools import repeat
 
 from rounds import WAIT_SECONDS_MAX, Failure, wait_for
 from wire import (
@@ -149,11 +150,18 @@ def produce_error(response: Response) -> int:
 
 def produce(connection: Connection, frame: bytes, count: int = 1, in_flight: int = 1) -> None:
     """Sends the same request `count` times."""
-    sent = 0
-    for answered in range(count):
-        while sent < min(count, answered + in_flight):
-            connection.send(frame)
-            sent += 1
+    produce_each(connection, repeat(frame, count), in_flight)
+
+
+def produce_each(connection: Connection, frames: Iterable[bytes], in_flight: int) -> None:
+    unanswered = 0
+    for frame in frames:
+        connection.send(frame)
+        unanswered += 1
+        if unanswered == in_flight:
+            require_success("a write", produce_error(connection.receive()))
+            unanswered -= 1
+    for _ in range(unanswered):
         require_success("a write", produce_error(connection.receive()))
 
 

@@ -4,6 +4,10 @@ Each setting is tried at a low and a high value, with confluent-kafka and on bot
 A time is the best of several rounds, and an *effect* is a time divided by the time with defaults
 on the same broker. Some values equal the defaults, and so show the noise.
 
+Both topics have their broker's defaults. So with `acks=1`, as with `acks=all`, Thalweg waits for a
+sync and Kafka does not. For equal promises, start Thalweg with
+`topic_defaults.durability=replicated`.
+
 The script writes about 2 GB to a new topic on each broker, and deletes the topic at the end.
 """
 
