@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use thalweg_client::{Client, ClientBuilder, Tls};
 use thalweg_harness::{run, thalweg};
 use thalweg_launcher::proxy::ProxyNetwork;
-use thalweg_tls::{Trust, client_config};
+use thalweg_tls::{ClientConfig, Trust, client_config};
 
 /// All brokers have one host, and so share their files.
 const HOST: &str = "127.0.0.1";
@@ -54,8 +54,13 @@ impl Keys {
 
     /// Lets plain clients reach the brokers behind these proxies.
     pub fn add_tls(&self, network: &ProxyNetwork) {
+        network.add_tls(self.tls());
+    }
+
+    /// The TLS of a raw connection.
+    pub fn tls(&self) -> Arc<ClientConfig> {
         let trust = Trust::read(&self.file_of_brokers("ca.pem"), None).unwrap();
-        network.add_tls(client_config(&trust, None));
+        client_config(&trust, None)
     }
 
     /// A client with TLS, but without a login yet.

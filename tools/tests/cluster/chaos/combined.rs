@@ -8,6 +8,7 @@ use thalweg_test::history::Journal;
 
 use super::backups::Backups;
 use super::features::FeatureCounts;
+use super::kafka::KafkaClients;
 use super::mirrors::Mirrors;
 use super::users::Users;
 use super::visitors::Visitors;
@@ -30,6 +31,7 @@ pub struct Combined {
     mirrors: Mirrors,
     backups: Backups,
     visitors: Visitors,
+    kafka: KafkaClients,
 }
 
 impl Combined {
@@ -48,6 +50,8 @@ impl Combined {
             mirrors: Mirrors::start(cluster, application, journal).await,
             backups: Backups::start(cluster, journal),
             visitors: Visitors::start(users.visitor(&addresses), anonymous, journal.clone()),
+            kafka: KafkaClients::start(cluster.client(), || users.kafka_application(&addresses))
+                .await,
             users,
         }
     }
@@ -59,6 +63,8 @@ impl Combined {
             ("mirrored records delivered by a queue", self.mirrors.delivered()),
             ("backups completed", self.backups.completed()),
             ("rounds in which all visitors were refused", self.visitors.refused()),
+            ("records acknowledged with Kafka's acks=1", self.kafka.acknowledged()),
+            ("restarts of a group that begins at the end", self.kafka.restarts()),
         ]
     }
 
@@ -75,6 +81,7 @@ impl Combined {
         let schemas = self.rivals.finish().await;
         let sent = self.compacted.acknowledged();
         let compacted = self.compacted.finish().await.journal;
+        self.kafka.finish().await;
         self.mirrors.finish(cluster).await;
         let mut stored = Vec::new();
         for place in 0..BROKERS {

@@ -30,6 +30,8 @@
 //!   all records and transactions that were committed before it began, the last record of every
 //!   key, the offsets of groups and queues, the schemas of its records, and the users with their
 //!   rights.
+//! - Kafka's protocol: A producer with `acks=1` loses no acknowledged record. A group that begins
+//!   at the end skips no record through its restarts, and gets none from before its first start.
 //! - Visitors: A user with a denial writes and reads, and a client without a login reads. Every
 //!   attempt fails. The application is never refused.
 //!
@@ -45,6 +47,7 @@ mod disks;
 mod faults;
 mod features;
 mod guest;
+mod kafka;
 mod member;
 mod mirrors;
 pub mod readers;

@@ -6,7 +6,7 @@ use thalweg_harness::until_async;
 
 use super::visitors::FORBIDDEN;
 use super::workers::{JOBS, LETTERS};
-use super::{ALL_TOPICS, copiers, mirrors, readers, workers};
+use super::{ALL_TOPICS, copiers, kafka, mirrors, readers, workers};
 use crate::cluster::brokers::{BROKERS, Cluster};
 use crate::cluster::keys::Keys;
 use crate::cluster::registry;
@@ -41,11 +41,11 @@ impl Users {
         run(&format!("acl add {APPLICATION} write {ids}"));
         let queues = options("--group", &[workers::GROUP, mirrors::QUEUE]);
         run(&format!("acl add {APPLICATION} alter-configs {queues}"));
-        let own = [&ALL_TOPICS[..], &[JOBS, LETTERS, COMPACTED]].concat();
+        let own = [&ALL_TOPICS[..], &[JOBS, LETTERS, COMPACTED, kafka::TOPIC]].concat();
         let roles = [
             options("--write", &[&own[..], &[registry::TOPIC]].concat()),
             options("--read", &[&own[..], &[COUNTED, LEDGER]].concat()),
-            options("--group", &[readers::GROUP, copiers::GROUP]),
+            options("--group", &[readers::GROUP, copiers::GROUP, kafka::GROUP]),
             queues,
         ];
         let users = Self {
@@ -72,6 +72,11 @@ impl Users {
             .password(APPLICATION, &self.application)
             .build()
             .unwrap()
+    }
+
+    /// The application in Kafka's protocol.
+    pub fn kafka_application(&self, addresses: &str) -> kafka::Router {
+        kafka::Router::new(addresses, self.keys.tls(), APPLICATION, &self.application)
     }
 
     pub fn visitor(&self, addresses: &str) -> Client {

@@ -45,7 +45,7 @@ impl Connection {
         within(Stream::connect(socket, config, name)).await.map(Self::over)
     }
 
-    fn over(stream: Stream) -> Self {
+    pub fn over(stream: Stream) -> Self {
         // No limit, because the alert that refuses TLS reads as the start of a huge frame.
         Self { stream, frames: FrameReader::new(usize::MAX) }
     }
