@@ -20,7 +20,7 @@ ifdef THREADS
 export TOKIO_WORKER_THREADS := $(THREADS)
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test testcontainers-image testcontainers-test helm-check cross bench bench-all bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker connect diagnoses schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test testcontainers-image testcontainers-test helm-check cross bench bench-all bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-defaults kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker connect diagnoses schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores
 
 # The targets that a contributor needs, in the order in which `make help` begins with them.
 EVERYDAY := demo run test test-slow lint fix verify reference book bench
@@ -245,6 +245,9 @@ kafka-diff: ## send the same random scripts to a real Kafka and to our broker; n
 
 kafka-clients: ## twelve Kafka clients against a broker, which is also killed: make kafka-clients KILLS=20; see docs/internals/testing.md
 	@KILLS=$(KILLS) tools/support/interop/clients.sh
+
+kafka-defaults: ## five clients skip no record with their defaults, and Streams, Connect and Flink meet a deleted offset; needs Java, Maven, Go, Node, Python and libfaketime
+	@tools/support/interop/defaults.sh
 
 kafka-record: ## record real clients and a real Kafka, for the tests that compare our responses; needs `make kafka-clients` first
 	@tools/support/interop/record.sh

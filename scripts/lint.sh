@@ -106,7 +106,7 @@ check_python() {
             [ "${file%/*}" != "$folder" ] || in_folder+=("$file")
         done
         case $folder in
-            ./examples/* | ./packaging/* | */interop/clients | */interop/diagnoses | */interop/trash)
+            ./examples/* | ./packaging/* | */interop/clients | */interop/defaults | */interop/diagnoses | */interop/trash)
                 mypy=(env MYPYPATH=packaging/python "$bin/mypy" --python-executable "$example/.venv/bin/python")
                 ;;
             *) mypy=("$bin/mypy") ;;

@@ -5,6 +5,9 @@
 #   produce   send the lines of the input, with a codec
 #   read      show so many records from the beginning
 #   member    show records as a member of the group with the topic's name, until SIGTERM
+#   listen    for ../defaults.sh: the same with the client's defaults, except that it looks for new topics and partitions every
+#             10 s. TOPIC may be several names with commas, of which the first names the group. Words may follow:
+#             `uncommitted` switches commits off, `consumer` chooses that group protocol, and `latest` lets franz-go begin at the end
 #   transact  write "first", "aborted" and "last" to a topic that has two records, each in a transaction. The first two
 #             transactions also have the offsets 1 and 2 for the group with the topic's name, and the second one is aborted.
 #             Then show the first four values that read_committed returns

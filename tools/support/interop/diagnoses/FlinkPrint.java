@@ -1,12 +1,14 @@
-// A Flink job that prints a topic, in a cluster inside this process: java FlinkPrint <brokers> <topic>
+// A Flink job that prints a topic, in a cluster inside this process: java FlinkPrint <brokers> <topic> [committed]
 //
-// Flink assigns the partitions itself, and commits at each checkpoint. Checkpoints have no default interval.
+// Flink assigns the partitions itself, and commits at each checkpoint. Checkpoints have no default interval. The job
+// begins at the log start, or with `committed` at the group's offsets.
 
 import java.util.Map;
 import org.apache.flink.api.common.eventtime.WatermarkStrategy;
 import org.apache.flink.api.common.serialization.SimpleStringSchema;
 import org.apache.flink.configuration.Configuration;
 import org.apache.flink.connector.kafka.source.KafkaSource;
+import org.apache.flink.connector.kafka.source.enumerator.initializer.OffsetsInitializer;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 
 public class FlinkPrint {
@@ -19,6 +21,7 @@ public class FlinkPrint {
             .setBootstrapServers(args[0])
             .setTopics(args[1])
             .setGroupId(args[1])
+            .setStartingOffsets(args.length > 2 ? OffsetsInitializer.committedOffsets() : OffsetsInitializer.earliest())
             .setValueOnlyDeserializer(new SimpleStringSchema())
             .build();
         var environment = StreamExecutionEnvironment.getExecutionEnvironment(settings);

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -44,6 +45,21 @@ func (c franzGo) consume(ctx context.Context, topic, group string, show func(int
 		kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group),
 		kgo.SessionTimeout(10*time.Second), kgo.AutoCommitInterval(500*time.Millisecond),
 	)
+	poll(ctx, client, show)
+}
+
+func (c franzGo) listen(ctx context.Context, topics, words []string, show func(int, record)) {
+	options := []kgo.Opt{kgo.ConsumeTopics(topics...), kgo.ConsumerGroup(topics[0]), kgo.MetadataMaxAge(metadataAge)}
+	if slices.Contains(words, "uncommitted") {
+		options = append(options, kgo.DisableAutoCommit())
+	}
+	if slices.Contains(words, "latest") {
+		options = append(options, kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+	}
+	poll(ctx, c.connect(options...), show)
+}
+
+func poll(ctx context.Context, client *kgo.Client, show func(int, record)) {
 	defer client.Close()
 	for ctx.Err() == nil {
 		client.PollFetches(ctx).EachRecord(func(read *kgo.Record) {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 )
 
 type header struct {
@@ -29,6 +30,14 @@ type client interface {
 	consume(ctx context.Context, topic, group string, show func(partition int, it record))
 	admin(topic string)
 }
+
+// A client that can take the step "listen".
+type listeningClient interface {
+	listen(ctx context.Context, topics, words []string, show func(partition int, it record))
+}
+
+// The interval at which that step looks for new topics and partitions.
+const metadataAge = 10 * time.Second
 
 // A transaction of the step "transact". The offset 0 stands for none.
 type transaction struct {
@@ -72,6 +81,8 @@ func main() {
 		})
 	case "member":
 		client.consume(ctx, topic, topic, show)
+	case "listen":
+		client.(listeningClient).listen(ctx, strings.Split(topic, ","), os.Args[5:], show)
 	case "transact":
 		transactions := []transaction{{"first", 1, true}, {"aborted", 2, false}, {"last", 0, true}}
 		fmt.Println(strings.Join(client.(transactionalClient).transact(topic, transactions, 4), "\n"))

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -84,12 +85,23 @@ func (c saramaClient) consume(ctx context.Context, topic, group string, show fun
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	config.Consumer.Offsets.AutoCommit.Interval = 500 * time.Millisecond
 	config.Consumer.Group.Session.Timeout = 10 * time.Second
+	c.subscribe(ctx, []string{topic}, group, config, show)
+}
+
+func (c saramaClient) listen(ctx context.Context, topics, words []string, show func(int, record)) {
+	config := sarama.NewConfig()
+	config.Metadata.RefreshFrequency = metadataAge
+	config.Consumer.Offsets.AutoCommit.Enable = !slices.Contains(words, "uncommitted")
+	c.subscribe(ctx, topics, topics[0], config, show)
+}
+
+func (c saramaClient) subscribe(ctx context.Context, topics []string, group string, config *sarama.Config, show func(int, record)) {
 	consumer, err := sarama.NewConsumerGroup([]string{c.broker}, group, config)
 	check(err)
 	defer consumer.Close()
 	// Returns at each rebalance.
 	for ctx.Err() == nil {
-		check(consumer.Consume(ctx, []string{topic}, member{show}))
+		check(consumer.Consume(ctx, topics, member{show}))
 	}
 }
 

@@ -2,6 +2,7 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Future;
@@ -39,6 +40,7 @@ class Client {
             case "produce" -> produce(arguments[4]);
             case "read" -> read(Integer.parseInt(arguments[4]));
             case "member" -> member();
+            case "listen" -> listen(List.of(arguments).subList(4, arguments.length));
             case "transact" -> transact();
             case "admin" -> admin();
             default -> throw new IllegalArgumentException("no step " + arguments[1]);
@@ -80,6 +82,19 @@ class Client {
         Map<String, Object> settings = Map.of(
             "bootstrap.servers", broker, "group.id", topic, "auto.offset.reset", "earliest",
             "session.timeout.ms", 10_000, "auto.commit.interval.ms", 500);
+        subscribe(List.of(topic), settings);
+    }
+
+    private static void listen(List<String> words) throws Exception {
+        var topics = List.of(topic.split(","));
+        var settings = new HashMap<String, Object>(
+            Map.of("bootstrap.servers", broker, "group.id", topics.get(0), "metadata.max.age.ms", 10_000));
+        if (words.contains("uncommitted")) settings.put("enable.auto.commit", false);
+        if (words.contains("consumer")) settings.put("group.protocol", "consumer");
+        subscribe(topics, settings);
+    }
+
+    private static void subscribe(List<String> topics, Map<String, Object> settings) throws Exception {
         var thread = Thread.currentThread();
         try (var consumer = new KafkaConsumer<>(Login.with(settings), new StringDeserializer(), new StringDeserializer())) {
             // Ends a member as a user would, so that it leaves its group.
@@ -90,7 +105,7 @@ class Client {
                 } catch (InterruptedException ignored) {
                 }
             }));
-            consumer.subscribe(List.of(topic));
+            consumer.subscribe(topics);
             while (true) consumer.poll(Duration.ofSeconds(1)).forEach(Client::show);
         } catch (WakeupException ended) {
         }

@@ -32,12 +32,22 @@ export async function produce(broker, topic, codec, batches) {
   await producer.disconnect();
 }
 
-export async function consume(broker, topic, groupId, show) {
+export function consume(broker, topic, groupId, show) {
   const consumer = connect(broker).consumer({ groupId, sessionTimeout: 10_000 });
+  return run(consumer, { topic, fromBeginning: true }, { autoCommitInterval: 500 }, show);
+}
+
+export function listen(broker, topics, words, show) {
+  const client = new Kafka({ brokers: [broker], logLevel: logLevel.ERROR });
+  const consumer = client.consumer({ groupId: topics[0], metadataMaxAge: 10_000 });
+  return run(consumer, { topics }, { autoCommit: !words.includes('uncommitted') }, show);
+}
+
+async function run(consumer, subscription, commits, show) {
   await consumer.connect();
-  await consumer.subscribe({ topic, fromBeginning: true });
+  await consumer.subscribe(subscription);
   await consumer.run({
-    autoCommitInterval: 500,
+    ...commits,
     eachMessage: async ({ partition, message: { key, value, headers } }) => {
       show(partition, key, value, Object.entries(headers).flatMap(([name, it]) => [it].flat().map(it => [name, it])));
     },

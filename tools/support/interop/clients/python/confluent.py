@@ -36,6 +36,17 @@ def member(broker, topic):
     return poll(consumer)
 
 
+def listen(broker, topics, words):
+    settings = {"bootstrap.servers": broker, "group.id": topics[0], "topic.metadata.refresh.interval.ms": 10_000}
+    if "uncommitted" in words:
+        settings["enable.auto.commit"] = False
+    if "consumer" in words:
+        settings["group.protocol"] = "consumer"
+    consumer = Consumer(settings)
+    consumer.subscribe(topics)
+    return poll(consumer)
+
+
 def transact(broker, topic, transactions):
     producer = Producer({"bootstrap.servers": broker, "transactional.id": topic})
     settings = {"bootstrap.servers": broker, "group.id": topic, "enable.auto.commit": False}

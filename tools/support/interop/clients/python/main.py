@@ -41,6 +41,10 @@ elif step == "read":
 elif step == "member":
     for record in client.member(*arguments):
         show(*record)
+elif step == "listen":
+    broker, topics, *words = arguments
+    for record in client.listen(broker, topics.split(","), words):
+        show(*record)
 elif step == "transact":
     # Each transaction: its value, the group's offset, and whether it commits.
     transactions = [(b"first", 1, True), (b"aborted", 2, False), (b"last", None, True)]
