@@ -87,8 +87,8 @@ pub use options::{ClusterTopics, GroupContext, GroupOptions, TopicChanges, Topic
 pub use partitions::Partitions;
 pub use pending_offsets::{LastMarker, PendingOffset};
 pub use queue::{
-    Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart, QueueStep,
-    Save, ScannedEpoch, StepOutcome,
+    Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart,
+    QueueStarts, QueueStep, Save, ScannedEpoch, StepOutcome,
 };
 pub use record::{Name, RecordError, ShardRecord};
 pub use request::{

@@ -17,7 +17,7 @@ use crate::error::GroupError;
 use crate::kind::{GroupKind, MemberRole};
 use crate::options::ClusterTopics;
 use crate::partitions::Partitions;
-use crate::queue::{ExportedSaves, QueueCall, QueueReply, QueueStart, Save};
+use crate::queue::{ExportedSaves, QueueCall, QueueReply, QueueStart, QueueStarts, Save};
 use crate::starts::{ClientConnection, LogRanges};
 use crate::transaction::{
     ConnectionNumber, DescribedTransaction, MarkerConfirmation, TransactionFilter,
@@ -431,6 +431,10 @@ pub enum Request {
     /// Lists the topics in which a group has offsets or subscriptions.
     Topics(String),
     ExportQueue(String),
+    /// Lists the starts of all queues of the shard.
+    ListQueueStarts,
+    /// Asks which of these topics a group of the shard reads, other than the named group.
+    FindReadTopics(String, Vec<TopicId>),
     Join(Box<JoinGroup>),
     Sync(SyncGroup),
     ClassicHeartbeat(ClassicHeartbeat),
@@ -556,6 +560,8 @@ impl Request {
             | Self::Confirm(_)
             | Self::WriteMarker(_)
             | Self::SuspectOrphans(_)
+            | Self::ListQueueStarts
+            | Self::FindReadTopics(..)
             | Self::AbortOrphan(..) => "",
         }
     }
@@ -627,5 +633,6 @@ pub enum ShardResponse {
     Queue(QueueReply),
     Topics(Vec<TopicId>),
     Exported(Vec<ExportedSaves>),
+    QueueStarts(Vec<QueueStarts>),
     InMerge(GroupInMerge),
 }

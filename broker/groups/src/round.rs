@@ -135,6 +135,7 @@ impl Groups {
     /// Completes the load: starts a new session for every member, and recomputes unfinished
     /// targets. Returns the records to write.
     pub(crate) fn loaded(&mut self, context: &GroupContext<'_>) -> Vec<ShardRecord> {
+        self.load_time = context.wall;
         let missed_changes = self.table.offset_topics.remember_names(context.topics);
         // Skipped damage may have left a creator without its group.
         let left = self.creators.iter().filter(|(name, _)| !self.table.contains(name));

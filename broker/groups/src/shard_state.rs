@@ -79,6 +79,12 @@ impl ShardState {
             Request::ExportQueue(name) => {
                 queue::export(groups, context, &name).map(ShardResponse::Exported)
             }
+            Request::ListQueueStarts => {
+                Ok(ShardResponse::QueueStarts(queue::list_starts(groups, context)))
+            }
+            Request::FindReadTopics(except, topics) => Ok(ShardResponse::Topics(
+                queue::find_read_topics(groups, context, &except, &topics),
+            )),
             Request::OfUser(user, request) => return self.begin_for(user, *request, context),
             Request::OverConnection(connection, request) => {
                 let connection = Some(&connection);
@@ -276,6 +282,8 @@ impl ShardState {
             | Request::MergeGroup(_) => true,
             Request::Topics(_)
             | Request::ExportQueue(_)
+            | Request::ListQueueStarts
+            | Request::FindReadTopics(..)
             | Request::ClassicHeartbeat(_)
             | Request::Leave(_)
             | Request::FetchOffsets(_)

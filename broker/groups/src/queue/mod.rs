@@ -9,6 +9,7 @@
 mod assignment;
 mod chain;
 mod lending;
+mod readers;
 mod rules;
 mod save;
 mod spread;
@@ -16,12 +17,13 @@ mod topic_names;
 
 pub(crate) use chain::SaveChain;
 pub(crate) use lending::Loan;
+pub(crate) use readers::{find_read_topics, list_starts};
 pub(crate) use rules::{
     answer_leader, begin_topic, check_start, export, has_topic, make_queue, start,
 };
 pub use save::{
-    Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart, QueueStep,
-    Save, ScannedEpoch, StepOutcome,
+    Basis, ENTRIES_BYTES_MAX, ExportedSaves, Opened, QueueCall, QueueReply, QueueStart,
+    QueueStarts, QueueStep, Save, ScannedEpoch, StepOutcome,
 };
 pub(crate) use spread::Spread;
 pub(crate) use topic_names::{

@@ -136,6 +136,17 @@ pub struct ExportedSaves {
     pub is_outdated: bool,
 }
 
+/// The places at which the unfinished jobs of a queue begin.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QueueStarts {
+    pub group: String,
+    /// The time until it counts as abandoned unless a worker comes; 0 if it does already.
+    pub abandoned_in_ms: u64,
+    /// By partition. -1 if the partition's leader has not chosen the start yet. In its topics, a
+    /// partition that is not listed starts at 0.
+    pub starts: Vec<(TopicPartition, Offset)>,
+}
+
 /// The meaning of the offsets with which a queue starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum QueueStart {
@@ -184,6 +195,7 @@ encode_struct! {
     Opened { basis: Basis, commit_epoch: LeaderEpoch, saves: Vec<Save> }
     QueueCall { group: String, steps: Vec<(TopicPartition, QueueStep)> }
     QueueReply { outcomes: Vec<StepOutcome>, is_full: bool }
+    QueueStarts { group: String, abandoned_in_ms: u64, starts: Vec<(TopicPartition, Offset)> }
 }
 
 impl Save {

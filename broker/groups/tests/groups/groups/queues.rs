@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 use thalweg_groups::{
-    Basis, Commit, CommitItem, DeleteOffsets, GroupContext, GroupOptions, MemberRole, QueueCall,
-    QueueReply, QueueStart, QueueStep, Request, Save, ShardRecord, ShardResponse, StepOutcome,
+    Basis, Commit, CommitItem, DeleteOffsets, GroupContext, GroupOptions, Heartbeat, MemberRole,
+    QueueCall, QueueReply, QueueStart, QueueStarts, QueueStep, Request, Save, ShardRecord,
+    ShardResponse, StepOutcome,
 };
 use thalweg_progress::QueueProgress;
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TopicId, TopicPartition};
@@ -179,4 +180,56 @@ fn queue_has_no_former_topics() {
     tester.clean();
     assert!(tester.describe().unwrap().former_topics.is_empty());
     assert_eq!(tester.committed(topic_partition(topic, 0)).offset, Offset::new(5));
+}
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
+
+fn listed_queue(tester: &mut Tester) -> QueueStarts {
+    match tester.ask(Request::ListQueueStarts) {
+        Ok(ShardResponse::QueueStarts(mut queues)) => queues.remove(0),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn queue_is_abandoned_after_a_week_without_workers() {
+    let mut tester = Tester::new();
+    let partition = topic_partition(create_queue(&mut tester), 0);
+    assert_eq!(listed_queue(&mut tester).starts, [(partition, Offset::new(5))]);
+    tester.wait(6 * DAY_MS);
+    assert_eq!(listed_queue(&mut tester).abandoned_in_ms, DAY_MS);
+    tester.ask(Request::QueueHeartbeat(join("m", &["t"]), MemberRole::Worker)).unwrap();
+    assert_eq!(listed_queue(&mut tester).abandoned_in_ms, 7 * DAY_MS);
+    tester.wait(60_000);
+    tester.wait(7 * DAY_MS);
+    assert_eq!(listed_queue(&mut tester).abandoned_in_ms, 0);
+}
+
+#[test]
+fn workers_get_a_day_after_a_long_stop() {
+    let mut tester = Tester::new();
+    create_queue(&mut tester);
+    tester.now += 30 * DAY_MS;
+    tester.reload();
+    assert_eq!(listed_queue(&mut tester).abandoned_in_ms, DAY_MS);
+}
+
+#[test]
+fn only_another_group_in_use_reads_a_topic() {
+    let mut tester = Tester::new();
+    let [committed, subscribed, unread] = ["a", "b", "c"].map(|name| tester.topic(name, 1));
+    let read_besides = |tester: &mut Tester, group: &str| {
+        let topics = vec![committed, subscribed, unread];
+        match tester.ask(Request::FindReadTopics(group.to_owned(), topics)) {
+            Ok(ShardResponse::Topics(topics)) => topics,
+            other => panic!("{other:?}"),
+        }
+    };
+    tester.commit("", MemberEpoch::NONE.get(), topic_partition(committed, 0), 3).unwrap();
+    assert_eq!(read_besides(&mut tester, "new"), [committed]);
+    assert_eq!(read_besides(&mut tester, "g"), []);
+    tester.wait(7 * DAY_MS);
+    assert_eq!(read_besides(&mut tester, "new"), []);
+    tester.beat(Heartbeat { group: "other".to_owned(), ..join("m", &["b"]) }).unwrap();
+    assert_eq!(read_besides(&mut tester, "new"), [subscribed]);
 }
