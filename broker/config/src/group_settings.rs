@@ -1,5 +1,9 @@
 //! The settings of one group, which the metadata stores. All but one apply to queues, and most
 //! have Kafka's names.
+//!
+//! A setting that is not stored has Kafka's default, on which the queues of earlier releases and
+//! the queues that are copied from Kafka rely. Some of these defaults skip or drop jobs, so the
+//! broker stores [safer values](GroupSettings::of_new_queue) whenever it creates a queue.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -15,7 +19,19 @@ use super::topic_values::SettingType::{self, Boolean, Int, Text};
 
 pub const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 pub const DEAD_LETTER_COPY: &str = "errors.deadletterqueue.copy.record.enable";
+pub const DEAD_LETTER_ENABLE: &str = "errors.deadletterqueue.enable";
+pub const QUEUE_AUTO_CREATED: &str = "share.auto.created";
+pub const QUEUE_OFFSET_RESET: &str = "share.auto.offset.reset";
 pub const QUEUE_PAUSED: &str = "share.paused";
+const ISOLATION: &str = "share.isolation.level";
+const BACKOFF: &str = "share.retry.backoff.ms";
+
+/// A value of [`QUEUE_OFFSET_RESET`] that leaders take for `earliest`. When a share consumer
+/// creates the queue, its coordinator begins at the end of the topics that another group reads.
+pub const EARLIEST_UNLESS_READ: &str = "earliest_unless_read";
+
+/// The longest name of a topic.
+const TOPIC_BYTES_MAX: usize = 249;
 
 const HOUR_MS: u64 = 3_600_000;
 const BACKOFF_MS: RangeInclusive<u64> = 0..=7 * 24 * HOUR_MS;
@@ -50,6 +66,10 @@ pub struct GroupSettings {
     pub backoff_max: Duration,
     pub dead_letter_topic: Option<TopicName>,
     pub copies_dead_records: bool,
+    /// Otherwise the dead jobs of a queue with a dead-letter topic stay in the queue.
+    pub writes_letters: bool,
+    /// Whether a share consumer has created the queue by joining it.
+    pub is_auto_created: bool,
     pub session_timeout: Duration,
     pub heartbeat_interval: Duration,
     /// Whether the members of a consumer group get their offset even if it is below the log start.
@@ -73,25 +93,31 @@ const KEYS: &[Key] = &[
         doc: "For consumer groups: whether a member whose offset is below the log start continues there, or gets Kafka's error and applies auto.offset.reset." },
     Key { name: DEAD_LETTER_COPY, kind: Boolean, default: "false",
         apply: |group, text| switch(text, ["false", "true"], &mut group.copies_dead_records),
-        doc: "Whether a dead letter has the key, the value and the headers of its record." },
+        doc: "Whether a dead letter has the key, the value and the headers of its record. A new queue gets true." },
+    Key { name: DEAD_LETTER_ENABLE, kind: Boolean, default: "true",
+        apply: |group, text| switch(text, ["false", "true"], &mut group.writes_letters),
+        doc: "With false, dead jobs stay in the queue instead of going to its dead-letter topic. A new queue gets false if its creator may not write to that topic. Naming a topic resets it." },
     Key { name: DEAD_LETTER_TOPIC, kind: Text, default: "",
         apply: |group, text| topic(text, &mut group.dead_letter_topic),
-        doc: "The topic for records that are rejected or out of attempts. Without a topic, they are dropped." },
+        doc: "The topic for records that are rejected or out of attempts. Without a topic, they are dropped. A new queue gets dlq.GROUP." },
     Key { name: "share.assignment.interval.ms", kind: Int, default: "1000",
         apply: |_, text| time(text, &(0..=HOUR_MS), &mut Duration::default()),
         doc: "Without effect: each heartbeat returns the member's current partitions." },
-    Key { name: "share.auto.offset.reset", kind: Text, default: "latest",
+    Key { name: QUEUE_AUTO_CREATED, kind: Boolean, default: "false",
+        apply: |group, text| switch(text, ["false", "true"], &mut group.is_auto_created),
+        doc: "Whether a share consumer has created the queue by joining it. Retention and compaction wait for such a queue only until its workers have been gone for seven days." },
+    Key { name: QUEUE_OFFSET_RESET, kind: Text, default: "latest",
         apply: |group, text| offset_reset(text, &mut group.offset_reset),
-        doc: "Where the queue begins in a topic without start offsets: earliest, latest, or a time ago such as by_duration:PT1H." },
+        doc: "Where the queue begins in a topic without start offsets: earliest, latest, or a time ago such as by_duration:PT1H. A new queue gets earliest. If a share consumer creates it, it gets earliest_unless_read, and begins at the end of those of its first topics that another group reads." },
     Key { name: "share.delivery.count.limit", kind: Int, default: "5",
         apply: |group, text| count(text, &(0..=32_767), &mut group.attempts_max),
         doc: "The most deliveries of a record. 0 is unlimited, so that a key never skips a failing record." },
     Key { name: "share.heartbeat.interval.ms", kind: Int, default: "5000",
         apply: |group, text| time(text, &(100..=HOUR_MS), &mut group.heartbeat_interval),
         doc: "The time between the heartbeats of a member; at most a third of the session timeout applies. Share consumers with several leaders send them at least every 2 s." },
-    Key { name: "share.isolation.level", kind: Text, default: "read_uncommitted",
+    Key { name: ISOLATION, kind: Text, default: "read_uncommitted",
         apply: |group, text| switch(text, ["read_uncommitted", "read_committed"], &mut group.reads_committed),
-        doc: "With read_committed, aborted records are skipped, and all records wait behind an open transaction." },
+        doc: "With read_committed, aborted records are skipped, and all records wait behind an open transaction. A new queue gets read_committed." },
     Key { name: "share.ordering", kind: Text, default: "none",
         apply: |group, text| switch(text, ["none", "key"], &mut group.orders_by_key),
         doc: "With key, a record is delivered only when all earlier records of its key in the partition are finished." },
@@ -110,9 +136,9 @@ const KEYS: &[Key] = &[
     Key { name: "share.retry.backoff.max.ms", kind: Int, default: "900000",
         apply: |group, text| time(text, &BACKOFF_MS, &mut group.backoff_max),
         doc: "The longest back-off." },
-    Key { name: "share.retry.backoff.ms", kind: Int, default: "0",
+    Key { name: BACKOFF, kind: Int, default: "0",
         apply: |group, text| time(text, &BACKOFF_MS, &mut group.backoff),
-        doc: "The delay after the first failed attempt. It doubles with each attempt, and up to 10 % are added." },
+        doc: "The delay after the first failed attempt. It doubles with each attempt, and up to 10 % are added. A new queue gets 1000." },
     Key { name: "share.session.timeout.ms", kind: Int, default: "45000",
         apply: |group, text| time(text, &(1_000..=HOUR_MS), &mut group.session_timeout),
         doc: "The time without a heartbeat after which a member is removed, within the broker's limits for sessions." },
@@ -140,6 +166,8 @@ impl GroupSettings {
             backoff_max: Duration::ZERO,
             dead_letter_topic: None,
             copies_dead_records: false,
+            writes_letters: false,
+            is_auto_created: false,
             session_timeout: Duration::ZERO,
             heartbeat_interval: Duration::ZERO,
             wants_out_of_range_error: false,
@@ -151,6 +179,31 @@ impl GroupSettings {
             }
         }
         settings
+    }
+
+    /// The values that a new queue gets where its name has none, so that it skips and drops no job.
+    pub fn of_new_queue(group: &str) -> BTreeMap<String, String> {
+        let values = [
+            (QUEUE_OFFSET_RESET, "earliest"),
+            (ISOLATION, "read_committed"),
+            (BACKOFF, "1000"),
+            (DEAD_LETTER_TOPIC, &Self::default_letter_topic(group)),
+            (DEAD_LETTER_COPY, "true"),
+        ];
+        values.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+    }
+
+    /// `dlq.GROUP`, with a hyphen for each character that the name of a topic cannot have.
+    pub fn default_letter_topic(group: &str) -> String {
+        let is_allowed = |it: char| it.is_ascii_alphanumeric() || matches!(it, '.' | '_' | '-');
+        let allowed = group.chars().map(|it| if is_allowed(it) { it } else { '-' });
+        "dlq.".chars().chain(allowed).take(TOPIC_BYTES_MAX).collect()
+    }
+
+    /// Whether only metadata version 9 and later have this setting or value.
+    pub fn needs_safe_defaults(name: &str, value: Option<&str>) -> bool {
+        matches!(name, QUEUE_AUTO_CREATED | DEAD_LETTER_ENABLE)
+            || name == QUEUE_OFFSET_RESET && value == Some(EARLIEST_UNLESS_READ)
     }
 
     pub const fn isolation(&self) -> Isolation {
@@ -249,7 +302,7 @@ fn topic(text: &str, target: &mut Option<TopicName>) -> Result<String, String> {
 fn offset_reset(text: &str, target: &mut OffsetReset) -> Result<String, String> {
     let expected = || "earliest, latest, or a time ago such as by_duration:P1DT12H".to_owned();
     *target = match text {
-        "earliest" => OffsetReset::Earliest,
+        "earliest" | EARLIEST_UNLESS_READ => OffsetReset::Earliest,
         "latest" => OffsetReset::Latest,
         _ => {
             let duration = text.strip_prefix("by_duration:").and_then(iso_duration);
@@ -296,6 +349,16 @@ mod tests {
             let error = check(name, text).unwrap_err();
             assert!(error.contains(hint), "{error}");
         }
+    }
+
+    #[test]
+    fn new_queue_of_any_name_gets_valid_settings() {
+        for group in ["mailers", "käufer / 1", &"x".repeat(255)] {
+            for (key, value) in GroupSettings::of_new_queue(group) {
+                assert_eq!(GroupSettings::check(&key, Some(&value)), Ok(Some(value)), "{group}");
+            }
+        }
+        assert_eq!(GroupSettings::default_letter_topic("käufer 1"), "dlq.k-ufer-1");
     }
 
     #[test]

@@ -51,7 +51,8 @@ pub use defaults::{AUTO_CREATE_TOPICS, Defaults};
 pub use description::{ConfiguredSetting, DeclaredSetting, SECTIONS};
 pub use error::{ConfigError, ConfigErrors, SettingOrigin, TopicConfigError};
 pub use group_settings::{
-    DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings, OffsetReset, QUEUE_PAUSED,
+    DEAD_LETTER_COPY, DEAD_LETTER_ENABLE, DEAD_LETTER_TOPIC, EARLIEST_UNLESS_READ, GroupSettings,
+    OffsetReset, QUEUE_AUTO_CREATED, QUEUE_OFFSET_RESET, QUEUE_PAUSED,
 };
 pub use groups::{GroupRetention, GroupsConfig, TransactionsConfig};
 pub use http::{HttpApiMode, SchemaRegistryConfig};

@@ -24,6 +24,11 @@ impl TopicConfig {
         config
     }
 
+    /// Whether nobody has set `retention.ms`, for the topic or for all topics.
+    pub fn has_default_retention(broker: &TopicOverrides, own: &BTreeMap<String, String>) -> bool {
+        !broker.contains_key("retention.ms") && !own.contains_key("retention.ms")
+    }
+
     /// The values of the settings that decide which records are kept, by name.
     pub fn retention(&self) -> BTreeMap<String, String> {
         let keys = ["cleanup.policy", "retention.bytes", "retention.ms"].into_iter();

@@ -6,7 +6,9 @@ use thalweg_config::{GroupSettings, QUEUE_PAUSED};
 
 use super::Refusal;
 use crate::metadata::image::Image;
-use crate::metadata::record::{GroupConfigChanged, MetadataRecord, WITNESSES_SINCE};
+use crate::metadata::record::{
+    GroupConfigChanged, MetadataRecord, SAFE_DEFAULTS_SINCE, WITNESSES_SINCE,
+};
 
 /// The most groups with settings. Settings outlive their group, as in Kafka.
 const GROUPS_MAX: usize = 20_000;
@@ -38,6 +40,14 @@ pub(crate) fn change_group_configs(
         {
             return Err(refuse(format!(
                 "a pause needs metadata version {WITNESSES_SINCE}; upgrade all brokers, and run `thalweg cluster upgrade`"
+            )));
+        }
+        if image.metadata_version() < SAFE_DEFAULTS_SINCE
+            && value.is_some()
+            && GroupSettings::needs_safe_defaults(name, value.as_deref())
+        {
+            return Err(refuse(format!(
+                "this value of {name} needs metadata version {SAFE_DEFAULTS_SINCE}; upgrade all brokers, and run `thalweg cluster upgrade`"
             )));
         }
         if !seen.insert(name) {
