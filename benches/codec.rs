@@ -51,6 +51,7 @@ fn limits() -> BatchLimits {
         timestamp_max: TimestampMs::new(i64::MAX),
         timestamp_min: TimestampMs::new(0),
         keys_required: false,
+        delay: None,
     }
 }
 

@@ -1442,7 +1442,61 @@ tests:
               job: thalweg
             exp_annotations:
               summary: 'Queue mail has been paused for four hours.'
-              description: '500 records wait for `thalweg queue resume mail`. Retention does not wait.'
+              description: '500 records wait for `thalweg queue resume mail`. Only the default retention waits for them.'
+
+  - name: ThalwegQueueKeepsRecords is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_queue_held_bytes{job="thalweg",instance="one",group="mail"}'
+        values: '1000000x30'
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: ThalwegQueueKeepsRecords
+        exp_alerts: []
+
+  - name: ThalwegQueueKeepsRecords rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_queue_held_bytes{job="thalweg",instance="one",group="mail"}'
+        values: '2147483648x30'
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: ThalwegQueueKeepsRecords
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              group: mail
+              job: thalweg
+            exp_annotations:
+              summary: 'Queue mail keeps many records from being removed.'
+              description: 'On one broker, retention or compaction waits with 2GiB for its unfinished jobs or dead letters.'
+
+  - name: ThalwegQueueHoldEnds is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_queue_hold_ends_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '172800x5 stale'
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: ThalwegQueueHoldEnds
+        exp_alerts: []
+
+  - name: ThalwegQueueHoldEnds rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_queue_hold_ends_seconds{job="thalweg",instance="one",group="mail"}'
+        values: '172800x30'
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: ThalwegQueueHoldEnds
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              group: mail
+              job: thalweg
+            exp_annotations:
+              summary: 'Queue mail has no workers, and will lose its jobs.'
+              description: 'A share consumer has created it, so retention waits for its jobs and dead letters only for another 2d 0h 0m 0s.'
 
   - name: ThalwegQueueLocksExpire is silent
     interval: 1m

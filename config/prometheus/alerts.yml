@@ -520,7 +520,25 @@ groups:
           severity: ticket
         annotations:
           summary: 'Queue {{ $labels.group }} has been paused for four hours.'
-          description: '{{ $value }} records wait for `thalweg queue resume {{ $labels.group }}`. Retention does not wait.'
+          description: '{{ $value }} records wait for `thalweg queue resume {{ $labels.group }}`. Only the default retention waits for them.'
+
+      - alert: ThalwegQueueKeepsRecords
+        expr: 'max by (job, group) (thalweg_queue_held_bytes) >= 1073741824'
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Queue {{ $labels.group }} keeps many records from being removed.'
+          description: 'On one broker, retention or compaction waits with {{ $value | humanize1024 }}B for its unfinished jobs or dead letters.'
+
+      - alert: ThalwegQueueHoldEnds
+        expr: 'min by (job, group) (thalweg_queue_hold_ends_seconds)'
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Queue {{ $labels.group }} has no workers, and will lose its jobs.'
+          description: 'A share consumer has created it, so retention waits for its jobs and dead letters only for another {{ $value | humanizeDuration }}.'
 
       - alert: ThalwegDeadLettersFail
         expr: 'increase(thalweg_queue_dead_letter_failures_total[5m]) > 0'

@@ -56,6 +56,10 @@ declare_metrics! {
             "Jobs that got no delay, because their header `thalweg.deliver.at` is no moment.";
         pub lost: Counter = "thalweg_queue_lost_records_total", Count, [],
             "Offsets that retention deleted before a queue had finished them.";
+        pub held_bytes: Labelled<Gauge> = "thalweg_queue_held_bytes", Bytes, ["group"],
+            "Records that only the queue keeps from the default retention or from compaction; an estimate in tiered topics. No series without such records; at most 500 queues have one.";
+        pub hold_ends: Labelled<Gauge> = "thalweg_queue_hold_ends_seconds", Seconds, ["group"],
+            "The time until retention stops waiting for the jobs and dead letters of a queue that a share consumer has created. A series only in the last four days; at most 500 queues have one.";
         pub rescanned_bytes: Counter = "thalweg_queue_rescanned_bytes_total", Bytes, [],
             "Bytes that queues read again to find the next record of a key.";
         pub paused_scans: Counter = "thalweg_queue_paused_scans_total", Count, [],

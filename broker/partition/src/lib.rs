@@ -22,6 +22,7 @@ mod driver;
 mod error;
 mod peers;
 mod placement;
+mod queue_holds;
 mod settings;
 mod state;
 #[cfg(test)]
@@ -66,6 +67,7 @@ pub use driver::watch::{CommitWatcher, Watch, Watched};
 pub use error::PartitionError;
 pub use peers::{FollowerEvents, IsrRequests, NoPeers};
 pub use placement::{Elsewhere, Placement};
+pub use queue_holds::{HoldsByTopic, QueueHolds, TopicHold};
 pub use settings::{Codec, PartitionSettings, TierSettings};
 pub use state::effect::ReplicaEffect;
 pub use state::following::{FollowerState, Following, LeaderOffsets, LogState};

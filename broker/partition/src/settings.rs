@@ -21,6 +21,9 @@ const COMPRESSION_RATIO_MAX: usize = 1_000;
 /// may use.
 const UNCOMPRESSED_BYTES_MAX: usize = LARGE_SCRATCH_BYTES;
 
+/// The most time that a delayed job must have left for its run before retention may delete it.
+const RUN_MARGIN_MS_MAX: i64 = 60_000;
+
 /// A codec and its level.
 pub type Codec = (Compression, Option<i32>);
 
@@ -70,12 +73,19 @@ pub struct PartitionSettings {
     pub tiering: Option<TierSettings>,
     /// A leader takes the state from its [`Leadership`](crate::Leadership) instead.
     pub mirror: MirrorSettings,
+    /// False for an internal topic, which no queue can read.
+    pub may_have_jobs: bool,
+    /// Whether neither the topic nor the defaults of the cluster or a broker set `retention.ms`.
+    pub has_default_retention: bool,
 }
 
 impl PartitionSettings {
     /// Resolves the settings: the topic's own ones, then the broker's defaults.
     pub fn of_topic(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> Self {
-        Self::new(broker, &TopicConfig::resolve(&broker.topic_defaults, own))
+        let mut settings = Self::new(broker, &TopicConfig::resolve(&broker.topic_defaults, own));
+        settings.has_default_retention =
+            TopicConfig::has_default_retention(&broker.topic_defaults, own);
+        settings
     }
 
     /// The settings of a topic whose defaults are resolved already.
@@ -116,8 +126,26 @@ impl PartitionSettings {
             },
             tiering: topic.remote_storage_enable.then(|| TierSettings::of(topic)),
             mirror: topic.mirror,
+            may_have_jobs: true,
+            has_default_retention: false,
             log,
         }
+    }
+
+    /// The age at which records are deleted, on the disks and in the store.
+    pub fn retention_ms(&self) -> Option<i64> {
+        self.tiering.map_or(self.log.retention_ms, |tiering| tiering.retention.ms)
+    }
+
+    /// Whether the deletion by age waits for [queues](crate::QueueHolds).
+    pub fn retention_waits(&self) -> bool {
+        self.may_have_jobs && self.has_default_retention && self.retention_ms().is_some()
+    }
+
+    /// The longest delay after which a new job can still run; `None` if retention sets no limit.
+    pub fn delay_ms_max(&self) -> Option<i64> {
+        let retention_ms = self.retention_ms().filter(|_| !self.retention_waits())?;
+        Some(retention_ms - RUN_MARGIN_MS_MAX.min(retention_ms / 10))
     }
 
     /// Switches retention and compaction off.

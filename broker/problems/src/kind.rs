@@ -188,6 +188,18 @@ kinds! {
         "if the deletion was a mistake, `thalweg trash restore TOPIC --merge` joins both topics; if it was \
          intended, as in a reset of Kafka Streams, `thalweg trash purge TOPIC` ends this entry";
 
+    // queues
+    /// On one broker, the unfinished jobs or the dead letters of a queue keep more than 1 GiB from
+    /// the default retention or from compaction.
+    QueueKeepsRecords = "queue-keeps-records", Warning, ["ThalwegQueueKeepsRecords"],
+        "`thalweg queue jobs QUEUE` shows the jobs that wait: finish them, or delete the queue; remove dead letters \
+         that you have dealt with by `thalweg topic delete-records`; a `retention.ms` that you set waits for no queue";
+    /// A queue that a share consumer has created has had no worker for three days. After seven
+    /// days, retention and compaction no longer wait for its jobs and dead letters.
+    QueueHoldEnds = "queue-hold-ends", Warning, ["ThalwegQueueHoldEnds"],
+        "start a worker, or keep the jobs with `thalweg queue alter QUEUE --config share.auto.created=false`; if nobody \
+         needs them, run `thalweg queue delete QUEUE`";
+
     // replicas
     /// The disk, folder or log of replicas is missing or unusable.
     ReplicasOffline = "replicas-offline", Problem, ["ThalwegPartitionsOffline", "ThalwegInvariantViolated"],

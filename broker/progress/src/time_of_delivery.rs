@@ -23,6 +23,13 @@ pub enum TimeOfDelivery {
     Unreadable,
 }
 
+impl TimeOfDelivery {
+    /// `None` if the job runs at once.
+    pub const fn moment(self) -> Option<TimestampMs> {
+        if let Self::At(moment) = self { Some(moment) } else { None }
+    }
+}
+
 /// `header` is the value of the record's last such header.
 pub fn time_of_delivery(header: Option<&[u8]>) -> TimeOfDelivery {
     let bytes = header.unwrap_or_default();

@@ -21,6 +21,36 @@ use crate::support::trash::{put_into_trash, restore};
 const UNCONFIRMED: &str = "a queue's start is not confirmed";
 
 #[tokio::test]
+async fn no_replica_compacts_unfinished_jobs() {
+    let cluster = Cluster::start(3);
+    let client = cluster.client();
+    voters_until(&client, 3).await;
+    let admin = client.admin();
+    let topic = topic_on(&client, &[1, 2, 3], &[("cleanup.policy", "compact")]).await;
+    within(admin.create_queue(NewQueue::new("mail").topic(&topic))).await.unwrap();
+    let producer = client.producer().build().await.unwrap();
+    for value in ["a1", "a2", "a3"] {
+        let record = Record::to(&topic).key("a").value(value);
+        within(producer.send(record).await.unwrap()).await.unwrap();
+    }
+    for leader in [1, 2, 3].map(BrokerId::new) {
+        until_async("the broker leads", async || {
+            drop(admin.elect_leader(&topic, 0, LeaderChoice::Broker(leader)).await);
+            partition_until(&client, &topic, "a leader", |_| true).await.leader == leader
+        })
+        .await;
+        within(admin.compact(&topic, 0)).await.unwrap();
+        let status = until_async("the compaction ends", async || {
+            admin.compaction_status(&topic, 0).await.ok().filter(|status| !status.waits)
+        })
+        .await;
+        assert!(status.runs > 0, "broker {leader}: {status:?}");
+        assert_eq!(status.cleaned_end, Offset::ZERO, "broker {leader}");
+    }
+    assert_eq!(read_values(&client, &topic, 3).await, ["a1", "a2", "a3"]);
+}
+
+#[tokio::test]
 async fn locks_and_key_order_survive_their_leader() {
     let mut cluster = Cluster::start(3);
     let client = cluster.client();

@@ -7,10 +7,10 @@ use super::control::ControlRecord;
 use super::error::{BatchError, RecordFault};
 use super::header::{BatchHeader, HEADER_BYTES, checksum_of_parts, verify_checksum};
 use super::reader::Batch;
-use super::record::{Fields, take_record};
+use super::record::{Fields, HeadersRef, take_record};
 use super::scratch::Scratch;
 use super::visitor::RecordVisitor;
-use crate::{Sequence, TimestampMs};
+use crate::{DELIVER_AT_HEADER, Sequence, TimestampMs};
 
 /// The maximum number of records that an error names.
 const INDEXES_MAX: usize = 1000;
@@ -31,6 +31,31 @@ pub struct BatchLimits {
     pub timestamp_min: TimestampMs,
     /// Whether each record needs a key.
     pub keys_required: bool,
+    /// `None` if records may be delayed without a limit.
+    pub delay: Option<DelayLimit>,
+}
+
+/// The limit for the header [`DELIVER_AT_HEADER`], in a topic whose retention would delete a job
+/// before it is due.
+#[derive(Clone, Copy, Debug)]
+pub struct DelayLimit {
+    /// The latest allowed time of delivery.
+    pub due_max: TimestampMs,
+    /// The topic's `retention.ms`, for the error.
+    pub retention_ms: i64,
+    /// Reads the header's value as a queue does; `None` if the value delays nothing.
+    pub read_due: fn(&[u8]) -> Option<TimestampMs>,
+}
+
+impl DelayLimit {
+    fn check(&self, index: i32, headers: HeadersRef<'_>) -> Result<(), BatchError> {
+        match headers.last(DELIVER_AT_HEADER).flatten().and_then(self.read_due) {
+            Some(due) if due > self.due_max => {
+                Err(BatchError::Delay { index, due: due.get(), retention_ms: self.retention_ms })
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
 impl BatchLimits {
@@ -258,6 +283,11 @@ fn check_records(
         })?;
         let timestamp = check_record(&fields, index, position, header, limits)?;
         largest = largest.max(timestamp);
+        if !fields.headers.is_empty()
+            && let Some(limit) = &limits.delay
+        {
+            limit.check(index, fields.headers)?;
+        }
         visitor.visit(index, fields.key, fields.value, fields.headers);
         // Clients report the named records as invalid, and the others as valid.
         if limits.keys_required && fields.key.is_none() && without_key.len() < INDEXES_MAX {

@@ -139,6 +139,21 @@ pub enum BatchError {
         /// The latest timestamp allowed.
         timestamp_max: i64,
     },
+    /// The topic's retention would delete a record before its time of delivery.
+    #[error(
+        "{} its delay is too long: retention.ms={retention_ms} would delete it before a queue can \
+         run it at {due} (the header thalweg.deliver.at); shorten the delay, or raise or reset the \
+         topic's retention.ms",
+        RefusedRecord(*index)
+    )]
+    Delay {
+        /// The record's index in the batch.
+        index: i32,
+        /// The time of delivery, in milliseconds since 1970.
+        due: i64,
+        /// The topic's `retention.ms`.
+        retention_ms: i64,
+    },
     /// A producer's batch has timestamp type `LogAppendTime`.
     #[error("batch: timestamp type LogAppendTime is set by brokers only")]
     TimestampType,
@@ -259,7 +274,9 @@ impl BatchError {
     /// The indexes of the records that have the error; none if it is one of the whole batch.
     pub fn record_indexes(&self) -> Vec<i32> {
         match self {
-            Self::Record { index, .. } | Self::Timestamp { index, .. } => vec![*index],
+            Self::Record { index, .. }
+            | Self::Timestamp { index, .. }
+            | Self::Delay { index, .. } => vec![*index],
             Self::KeyMissing { indexes } => indexes.clone(),
             _ => Vec::new(),
         }
@@ -280,6 +297,7 @@ impl BatchError {
             Self::Magic { .. }
             | Self::Control
             | Self::KeyMissing { .. }
+            | Self::Delay { .. }
             | Self::Attributes { .. }
             | Self::BaseOffset { .. }
             | Self::Count { .. }

@@ -33,8 +33,8 @@ pub use abort_filter::AbortFilter;
 pub use attributes::{Attributes, TimestampType, UnknownTimestampType};
 pub use builder::{BatchBuilder, NO_HEADERS, RecordHeader};
 pub use check::{
-    BatchLimits, BriefCheck, check_briefly, check_briefly_visiting, check_copied, check_produced,
-    check_transactional, check_visiting,
+    BatchLimits, BriefCheck, DelayLimit, check_briefly, check_briefly_visiting, check_copied,
+    check_produced, check_transactional, check_visiting,
 };
 pub use compression::{Compression, UnknownCompression};
 pub use error::{BatchError, RecordFault};

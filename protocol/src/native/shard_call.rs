@@ -34,6 +34,14 @@ message! {
     /// Kind 8, *list schemas*, asks the leader of `_schemas` for the ids of the schemas that topics
     /// accept. It needs metadata version 7. `broker/registry/src/validation/listing.rs` declares
     /// its fields.
+    ///
+    /// Kind 9, *list queue starts*, has a list of shards (`i32`). The reply lists their queues: the
+    /// name, the milliseconds until the queue counts as abandoned (`u64`), and a list of
+    /// participants, each with its start offset (`i64`). It needs metadata version 9.
+    ///
+    /// Kind 10, *find read topics*, has a list of shards (`i32`), the name of a group, and a list
+    /// of topic ids. The reply has kind 6, and lists those of the topics that another group reads.
+    /// It needs metadata version 9.
     pub struct ShardCallRequest {
         /// The call.
         pub body: Bytes,

@@ -97,6 +97,7 @@ pub(crate) fn limits() -> BatchLimits {
         timestamp_max: TimestampMs::new(i64::MAX),
         timestamp_min: TimestampMs::new(i64::MIN),
         keys_required: false,
+        delay: None,
     }
 }
 

@@ -74,6 +74,7 @@ fn batch_in_vectors_is_valid() {
         timestamp_max: TimestampMs::new(1_700_000_000_007),
         timestamp_min: TimestampMs::new(0),
         keys_required: false,
+        delay: None,
     };
     let header = check_produced(&produced_batch(), &limits, &mut Scratch::new()).unwrap();
     assert_eq!((header.producer, header.base_sequence), (ProducerId::new(4000), Sequence::FIRST));

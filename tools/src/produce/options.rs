@@ -173,7 +173,7 @@ impl ProduceArgs {
         let signals = EndSignals::watch()?;
         let rules = TopicRules::new(&described, self.is_compressed());
         let of_schemas = shape.encoders.context_warnings(&client, &self.topic).await;
-        for warning in of_schemas.into_iter().chain(rules.delay_warning(&shape)) {
+        for warning in of_schemas {
             console.note(&format!("warning: {warning}"));
         }
         let input = InputChunks::read(&self.files, &shape, rules)?;

@@ -29,6 +29,7 @@ use super::throttle::Throttle;
 use crate::driver::partition::Partition;
 use crate::driver::partition::cleanup::prepare_expiry;
 use crate::driver::table::PartitionTable;
+use crate::queue_holds::QueueHolds;
 
 /// The pause before a log whose run failed is tried again.
 const RETRY_AFTER: Duration = Duration::from_mins(5);
@@ -38,6 +39,12 @@ const STABLE_WITHIN: Duration = Duration::from_secs(10);
 
 /// The interval of checks during that wait, and the pause before an interrupted run begins again.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The interval of checks while a run waits for a lookup of the queues.
+const LOOKUP_POLL_INTERVAL: Duration = Duration::from_millis(1);
+
+const HOLDS_UNKNOWN: &str = "a shard of __consumer_offsets does not answer, so it is not known \
+     which records are unfinished jobs of queues; see `thalweg cluster check`, and try again";
 
 /// The interval at which the thread looks for new copies of damaged logs.
 const LOOK_FOR_COPIES: Duration = Duration::from_millis(500);
@@ -372,11 +379,25 @@ impl Worker {
             return;
         }
         let request = partition.compaction_request(expiry_time, self.clock.stamp());
-        let request = CompactionRequest { memory_bytes_max, is_asked, ..request };
+        let Some(first_held) = self.wait_for_holds(partition) else {
+            return self.note(topic_partition, |log| {
+                if is_asked {
+                    log.is_asked = false;
+                    log.failure = Some(HOLDS_UNKNOWN.to_owned());
+                }
+            });
+        };
+        let is_held = first_held < request.high_watermark;
+        let high_watermark = request.high_watermark.min(first_held);
+        let request = CompactionRequest { high_watermark, memory_bytes_max, is_asked, ..request };
         let Some(rules) = partition.settings().log.compaction else {
             return self.note(topic_partition, |log| log.is_asked = false);
         };
         let plan = partition.reader().plan_compaction(&rules, &request);
+        let has_work = plan.is_due || plan.has_due_tombstone_below(first_held);
+        if is_held && !has_work && !is_asked {
+            return;
+        }
         let mut progress = RunProgress::new(&self.throttle, &plan);
         let mut pace = |bytes: u64| {
             // The run would find that out itself, but only after it has read all keys.
@@ -390,6 +411,23 @@ impl Worker {
         let outcome = partition.compact_keeping(expiry_time.is_none(), &request, &mut pace);
         drop(progress);
         self.record(partition, outcome, is_asked, self.clock.now().since(begun));
+    }
+
+    /// The first offset that a queue holds; `None` if that is not known. Only a lookup that begins
+    /// from now on knows the queues of all records so far.
+    fn wait_for_holds(&self, partition: &Partition) -> Option<Offset> {
+        let holds = partition.directory().queue_holds.get();
+        if let Some(holds) = holds.filter(|_| partition.settings().may_have_jobs) {
+            let asked = self.clock.now();
+            holds.ask();
+            while !holds.has_lookup_since(asked) {
+                let is_late = self.clock.now().since(asked) >= QueueHolds::WAIT_MAX;
+                if is_late || !self.shared.wait(LOOKUP_POLL_INTERVAL, false) {
+                    return None;
+                }
+            }
+        }
+        partition.first_held()
     }
 
     /// Records the outcome of a run, and decides whether and when the run is repeated.

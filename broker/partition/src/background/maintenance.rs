@@ -11,6 +11,7 @@ use super::stoppable::{StopSignal, StoppableThread};
 use crate::disk::directory::Directory;
 use crate::driver::partition::Partition;
 use crate::driver::table::PartitionTable;
+use crate::queue_holds::QueueHolds;
 
 /// How often free space and the lag of followers are checked.
 const TICK: Duration = Duration::from_millis(500);
@@ -94,6 +95,8 @@ pub(crate) struct Rounds {
     last_stopped_retention: Monotonic,
     /// Whether the last check of the retention has lacked current settings.
     is_retention_held: bool,
+    /// The time since which a check of the retention waits for a lookup of the queues.
+    lookup_asked: Option<Monotonic>,
     /// By the clock's uptime. A broker may never run for a whole interval, so it begins with an
     /// erasure.
     next_erasure: Monotonic,
@@ -117,6 +120,7 @@ impl Rounds {
             last_retention: Monotonic::ZERO,
             last_stopped_retention: Monotonic::ZERO,
             is_retention_held: false,
+            lookup_asked: None,
             next_erasure: Monotonic::ZERO,
             last_freshness_expiry: Monotonic::ZERO,
         }
@@ -140,8 +144,9 @@ impl Rounds {
         }
         let has_current_settings = self.table.has_current_settings();
         let resumes = self.is_retention_held && has_current_settings;
-        if resumes || now.since(self.last_retention) >= self.options.retention_interval {
-            self.last_retention = now;
+        let is_due = resumes || now.since(self.last_retention) >= self.options.retention_interval;
+        if is_due && (!has_current_settings || self.has_new_lookup(now)) {
+            self.last_retention = self.lookup_asked.take().unwrap_or(now);
             self.retain();
             self.is_retention_held = !has_current_settings || !self.table.has_current_settings();
         }
@@ -155,6 +160,17 @@ impl Rounds {
                 partition.reader().expire_freshness();
             }
         }
+    }
+
+    /// Asks for a lookup of the queues once for each check of the retention. Returns whether the
+    /// lookup has ended, or takes too long.
+    fn has_new_lookup(&mut self, now: Monotonic) -> bool {
+        let Some(holds) = self.directory.queue_holds.get() else { return true };
+        let asked = *self.lookup_asked.get_or_insert_with(|| {
+            holds.ask();
+            now
+        });
+        holds.has_lookup_since(asked) || now.since(asked) >= QueueHolds::WAIT_MAX
     }
 
     /// Deletes the records that are past their retention, and begins to free the bytes of deleted

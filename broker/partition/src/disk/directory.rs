@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use thalweg_metrics::{DirectoryMetrics, DirectoryState, amount};
@@ -17,6 +17,7 @@ use super::forecast::{Forecast, RecentGrowth};
 use super::preparer::{Preparer, SteppedPreparer};
 use super::shares::DiskShares;
 use super::tick_list::TickList;
+use crate::queue_holds::QueueHolds;
 
 /// A write or a sync that takes longer than this counts as a problem of the disk.
 const HANGS_AFTER: Duration = Duration::from_secs(2);
@@ -45,6 +46,8 @@ pub struct Directory {
     pub(crate) has_new_copies: AtomicBool,
     /// Whether the local retention of tiered partitions waits for a check of their objects.
     pub(crate) awaits_object_checks: AtomicBool,
+    /// Not set where no coordinator runs, so that no queue exists.
+    pub(crate) queue_holds: OnceLock<Arc<QueueHolds>>,
     pub(crate) ticks: TickList,
 }
 
@@ -68,6 +71,7 @@ impl Directory {
             fault_log: LogRateLimiter::default(),
             has_new_copies: AtomicBool::new(false),
             awaits_object_checks: AtomicBool::new(false),
+            queue_holds: OnceLock::new(),
             ticks: TickList::default(),
         }
     }

@@ -26,7 +26,7 @@ mod replication;
 pub(crate) mod truncation;
 
 use std::fmt;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
 use std::time::Duration;
 
@@ -119,6 +119,8 @@ pub struct Partition {
     high_watermark: AtomicI64,
     /// The epoch of the last unclean election, as of the last leadership of this replica.
     unclean_epoch: AtomicI32,
+    /// See [`Partition::held_bytes`].
+    held_bytes: AtomicU64,
     role: PublishedRole,
     /// From the same image as the epoch in which this broker leads.
     mirror: PublishedMirrorState,
@@ -166,6 +168,7 @@ impl Partition {
             repair_state,
             high_watermark: AtomicI64::new(high_watermark.get()),
             unclean_epoch: AtomicI32::new(LeaderEpoch::UNCHECKED.get()),
+            held_bytes: AtomicU64::new(0),
             role: PublishedRole::new(),
             mirror,
             head: PublishedHead::new(),

@@ -24,6 +24,7 @@ use super::watch::CommitWatcher;
 use crate::disk::directory::Directory;
 use crate::error::PartitionError;
 use crate::placement::Placement;
+use crate::queue_holds::QueueHolds;
 
 /// The state of a replica that this broker should hold.
 #[derive(Clone, Debug)]
@@ -135,6 +136,18 @@ impl PartitionTable {
         for directory in &self.directories {
             directory.awaits_object_checks.store(true, Ordering::Release);
         }
+    }
+
+    /// Makes the default retention and compaction wait for `holds`. Call it once, before anything
+    /// removes records.
+    pub fn wait_for_queues(&self, holds: &Arc<QueueHolds>) {
+        for directory in &self.directories {
+            directory.queue_holds.get_or_init(|| Arc::clone(holds));
+        }
+    }
+
+    pub fn queue_holds(&self) -> Option<&Arc<QueueHolds>> {
+        self.directories.first()?.queue_holds.get()
     }
 
     pub const fn me(&self) -> BrokerId {

@@ -14,8 +14,8 @@ use super::node::{NOW, ReplicaNode, leadership};
 use super::pair;
 use crate::background::maintenance::Rounds;
 use crate::{
-    HistoryCheck, Leadership, MaintenanceOptions, PartitionSettings, PartitionTable,
-    ReplicaDurability,
+    HistoryCheck, Leadership, MaintenanceOptions, PartitionSettings, PartitionTable, QueueHolds,
+    ReplicaDurability, TopicHold,
 };
 
 const MINUTE: Duration = Duration::from_mins(1);
@@ -87,6 +87,74 @@ fn retention_waits_for_current_settings_and_resumes() {
     is_current.store(true, Ordering::Relaxed);
     rounds.round();
     assert_eq!(log_start(&node), 3, "without waiting for another interval");
+}
+
+/// The only replica, whose records are all past a default retention, and the holds that it obeys.
+fn overdue_with_queues() -> (ReplicaNode, Arc<QueueHolds>) {
+    let node = sole();
+    keep_for(&node, Some(1));
+    alter(&node, |settings| settings.has_default_retention = true);
+    let holds = Arc::clone(node.partition.directory().queue_holds.get_or_init(Arc::default));
+    node.clock.advance(MINUTE);
+    (node, holds)
+}
+
+/// Publishes a lookup in which queues hold the node's partition from these offsets on.
+fn hold_from(node: &ReplicaNode, holds: &QueueHolds, starts: &[i64]) {
+    let partition = node.partition.topic_partition();
+    let hold = |start: &i64| TopicHold {
+        queue: format!("from {start}"),
+        starts: [(partition.partition, Offset::new(*start))].into(),
+        ends_in: None,
+    };
+    let by_topic = [(partition.topic, starts.iter().map(hold).collect())];
+    holds.publish(node.clock.now(), Some(Arc::new(by_topic.into())));
+}
+
+/// Applies retention in the usual way and as on a full disk, and returns the log start.
+fn retain(node: &ReplicaNode) -> i64 {
+    node.partition.clean(&*node.clock).unwrap();
+    node.partition.retain_exactly(&*node.clock, true).unwrap();
+    log_start(node)
+}
+
+#[test]
+fn default_retention_stops_at_the_slowest_queue() {
+    let (node, holds) = overdue_with_queues();
+    hold_from(&node, &holds, &[2, 1]);
+    assert_eq!(retain(&node), 1);
+    assert!(node.partition.held_bytes() > 0);
+    hold_from(&node, &holds, &[]);
+    assert_eq!(retain(&node), 3);
+    assert_eq!(node.partition.held_bytes(), 0);
+}
+
+#[test]
+fn default_retention_needs_a_recent_and_complete_lookup() {
+    let (node, holds) = overdue_with_queues();
+    assert_eq!(retain(&node), 0, "no lookup yet");
+    holds.publish(node.clock.now(), None);
+    assert_eq!(retain(&node), 0, "a shard has not answered");
+    hold_from(&node, &holds, &[]);
+    node.clock.advance(MINUTE);
+    assert_eq!(retain(&node), 0, "the lookup is old");
+
+    let mut rounds = maintenance(&node);
+    rounds.round();
+    hold_from(&node, &holds, &[]);
+    rounds.round();
+    assert_eq!(log_start(&node), 3, "without waiting for another interval");
+}
+
+#[test]
+fn retention_that_was_set_waits_for_no_queue() {
+    let by_age: fn(&mut PartitionSettings) = |settings| settings.has_default_retention = false;
+    for set in [by_age, |settings| settings.log.retention_bytes = Some(0)] {
+        let (node, holds) = overdue_with_queues();
+        hold_from(&node, &holds, &[0]);
+        alter(&node, set);
+        assert_eq!(retain(&node), 3);
+    }
 }
 
 /// Changes the options of a compaction that has begun, and returns the result of the run.

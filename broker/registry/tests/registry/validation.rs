@@ -21,6 +21,7 @@ const LIMITS: BatchLimits = BatchLimits {
     timestamp_max: TimestampMs::new(i64::MAX),
     timestamp_min: TimestampMs::new(0),
     keys_required: false,
+    delay: None,
 };
 
 #[derive(Clone, Default)]

@@ -5,6 +5,7 @@
 //! first write, and gets a marker at the end. Participants also ask about
 //! [suspects](super::transactions::orphans), which may be orphans.
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::future::ready;
 use std::sync::{Arc, OnceLock};
@@ -118,6 +119,25 @@ impl Calls {
         }
     }
 
+    /// Sends each leader of shards the call for its shards. Fails unless every shard answers.
+    /// Without `__consumer_offsets` there is no reply.
+    pub(super) async fn call_all_shards(
+        &self,
+        call: impl Fn(Vec<PartitionIndex>) -> ShardCall,
+        within: Duration,
+    ) -> Result<Vec<ShardReply>, CoordinatorError> {
+        let image = self.router.image();
+        let mut by_leader: BTreeMap<BrokerId, Vec<PartitionIndex>> = BTreeMap::new();
+        for entry in image.topic_named(OFFSETS_TOPIC).iter().flat_map(|it| it.partitions.iter()) {
+            if entry.leader == BrokerId::NONE {
+                return Err(CoordinatorError::NoLeader { shard: entry.index });
+            }
+            by_leader.entry(entry.leader).or_default().push(entry.index);
+        }
+        let calls = by_leader.into_iter().map(|(leader, led)| self.call(leader, call(led), within));
+        try_join_all(calls.collect::<Vec<_>>()).await
+    }
+
     /// Answers another broker, which waits for `timeout`.
     pub(super) async fn answer_peer(
         &self,
@@ -175,6 +195,22 @@ impl Calls {
                     _ => Err(CoordinatorError::OtherAnswer),
                 }
             }
+            ShardCall::ListQueueStarts { shards } => {
+                let take = |answer| match answer {
+                    ShardResponse::QueueStarts(queues) => Some(queues),
+                    _ => None,
+                };
+                let queues = self.gather(&shards, &Request::ListQueueStarts, take, within).await?;
+                Ok(ShardReply::QueueStarts(queues))
+            }
+            ShardCall::FindReadTopics { shards, except, topics } => {
+                let take = |answer| match answer {
+                    ShardResponse::Topics(topics) => Some(topics),
+                    _ => None,
+                };
+                let request = Request::FindReadTopics(except, topics);
+                self.gather(&shards, &request, take, within).await.map(ShardReply::Topics)
+            }
             ShardCall::ListSchemas { questions } => {
                 let Some(lister) = self.schemas.get() else {
                     let message = "the leader of _schemas is starting".to_owned();
@@ -184,6 +220,22 @@ impl Calls {
                 lister.list_schemas(questions, within).await.map(ShardReply::Schemas)
             }
         }
+    }
+
+    /// Joins the lists with which these shards answer. Fails unless all of them answer.
+    async fn gather<T>(
+        &self,
+        shards: &[PartitionIndex],
+        request: &Request,
+        take: fn(ShardResponse) -> Option<Vec<T>>,
+        within: Duration,
+    ) -> Result<Vec<T>, CoordinatorError> {
+        let asked = shards.iter().map(|it| self.router.ask_shard(*it, request.clone(), within));
+        let mut all = Vec::new();
+        for answer in try_join_all(asked.collect::<Vec<_>>()).await? {
+            all.extend(take(answer).ok_or(CoordinatorError::OtherAnswer)?);
+        }
+        Ok(all)
     }
 
     /// Refuses the markers of a deposed coordinator. It may have been suspended until their

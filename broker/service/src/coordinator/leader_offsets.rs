@@ -1,4 +1,4 @@
-//! Asks the leaders of partitions for their high watermarks and log starts.
+//! Asks the leaders of partitions for the ends of their logs.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use futures_util::future::{BoxFuture, join, join_all};
 use thalweg_cluster::{Image, MetadataHandle};
 use thalweg_groups::{LogRange, LogRanges};
 use thalweg_partition::{Partition, PartitionTable};
-use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{BrokerId, Isolation, LeaderEpoch, Offset, TopicPartition};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::log_ends::{AskLogEnds, LogEnd};
@@ -30,15 +30,20 @@ pub(crate) struct LeaderOffsets {
 type Wanted = (LogEnd, fn(&Partition) -> Option<Offset>);
 
 impl LeaderOffsets {
-    /// Leaves out a partition if its leader does not respond within `wait_max`, or does not lead in
-    /// the epoch that `image` names.
-    pub(crate) async fn high_watermarks(
+    /// The ends up to which readers with this isolation get records. Leaves out a partition if its
+    /// leader does not respond within `wait_max`, or does not lead in the epoch that `image` names.
+    pub(crate) async fn in_epochs_of(
         &self,
         image: &Image,
         partitions: BTreeSet<TopicPartition>,
+        isolation: Isolation,
         wait_max: Duration,
     ) -> HashMap<TopicPartition, Offset> {
-        let wanted: Wanted = (LogEnd::HighWatermark, |it| Some(it.high_watermark()));
+        let wanted: Wanted = if isolation == Isolation::ReadCommitted {
+            (LogEnd::LastStable, |it| Some(it.reader().last_stable_offset(it.high_watermark())))
+        } else {
+            (LogEnd::HighWatermark, |it| Some(it.high_watermark()))
+        };
         self.ask(image, &partitions, wanted, wait_max).await
     }
 

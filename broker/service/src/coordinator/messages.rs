@@ -2,7 +2,7 @@
 //! `docs/formats/native-messages.md` specifies.
 
 use bytes::Bytes;
-use thalweg_groups::{QueueCall, QueueReply, TransactionOutcome};
+use thalweg_groups::{QueueCall, QueueReply, QueueStarts, TransactionOutcome};
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::native::Wire;
 use thalweg_protocol::{
@@ -40,6 +40,11 @@ pub enum ShardCall {
     Wake { group: String, partitions: Vec<TopicPartition> },
     /// Asks the leader of `_schemas` for the schemas of validated topics. Needs metadata version 7.
     ListSchemas { questions: Vec<Question> },
+    /// Asks these shards for the starts of all their queues. Needs metadata version 9.
+    ListQueueStarts { shards: Vec<PartitionIndex> },
+    /// Asks these shards which of the topics a group other than `except` reads. The reply is
+    /// [`ShardReply::Topics`]. Needs metadata version 9.
+    FindReadTopics { shards: Vec<PartitionIndex>, except: String, topics: Vec<TopicId> },
 }
 
 /// The reply to the call in the same position of [`ShardCall`].
@@ -55,6 +60,7 @@ pub enum ShardReply {
     Topics(Vec<TopicId>),
     Woken,
     Schemas(Listings),
+    QueueStarts(Vec<QueueStarts>),
 }
 
 /// A participant that has committed a marker, with what it then knows about the producer.
@@ -75,6 +81,8 @@ encode_enum! {
         6 => Topics { group },
         7 => Wake { group, partitions },
         8 => ListSchemas { questions },
+        9 => ListQueueStarts { shards },
+        10 => FindReadTopics { shards, except, topics },
     }
 }
 
@@ -88,6 +96,7 @@ encode_enum! {
         6 => Topics(topics),
         7 => Woken,
         8 => Schemas(listings),
+        9 => QueueStarts(queues),
     }
 }
 
@@ -234,6 +243,21 @@ mod tests {
         check_reply(ShardReply::Appended, "05");
         check_reply(ShardReply::Woken, "07");
         check_reply(ShardReply::Topics(Vec::new()), "06 00000000");
+    }
+
+    #[test]
+    fn questions_about_readers_keep_their_bytes() {
+        let shards = || vec![PartitionIndex::new(4)];
+        let call = ShardCall::ListQueueStarts { shards: shards() };
+        check(&call, ShardCall::encode, ShardCall::decode, "09 00000001 00000004");
+        let topics = vec![partition().topic];
+        let call = ShardCall::FindReadTopics { shards: shards(), except: "g".to_owned(), topics };
+        let hex = format!("0a 00000001 00000004 0001 67 00000001 {}", "aa".repeat(16));
+        check(&call, ShardCall::encode, ShardCall::decode, &hex);
+        let starts = vec![(partition(), Offset::new(8))];
+        let queue = QueueStarts { group: "g".to_owned(), abandoned_in_ms: 7, starts };
+        let hex = "09 00000001 0001 67 0000000000000007 00000001 P 0000000000000008";
+        check(&ShardReply::QueueStarts(vec![queue]), ShardReply::encode, ShardReply::decode, hex);
     }
 
     #[test]

@@ -23,6 +23,7 @@ mod eviction;
 mod figures;
 mod follow;
 mod heartbeat_watermark;
+mod holds;
 mod lag;
 mod leader_offsets;
 mod load;
@@ -46,6 +47,7 @@ mod writer;
 
 pub use calls::{CallShards, Calls, ListSchemas};
 pub use error::CoordinatorError;
+pub(crate) use holds::HoldReport;
 pub use log_ends::{AskLogEnds, BatchRead, LogEnd};
 pub use messages::{Marked, ShardCall, ShardReply};
 pub use registry::SchemaRegistry;

@@ -3,6 +3,7 @@
 //! The coordinator manages groups, transactions and the saved state of queues. Each name hashes to
 //! a shard, whose leader handles its requests.
 
+use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
@@ -16,7 +17,7 @@ use thalweg_groups::{
     check_queue_name, check_transactional_id,
 };
 use thalweg_metrics::{CoordinatorMetrics, GroupSeries, TransactionMetrics};
-use thalweg_partition::PartitionTable;
+use thalweg_partition::{PartitionTable, QueueHolds};
 use thalweg_problems::Readiness;
 use thalweg_protocol::{
     BrokerId, PartitionIndex, ProducerId, ProducerPair, TopicId, TopicPartition, TransactionNumber,
@@ -32,6 +33,7 @@ use super::error::CoordinatorError;
 use super::eviction::Evictor;
 use super::figures::show_figures;
 use super::follow::{LedShards, follow};
+use super::holds::look_up_when_wanted;
 use super::lag::{LagLookup, LagRounds};
 use super::leader_offsets::LeaderOffsets;
 use super::log_ends::AskLogEnds;
@@ -155,6 +157,9 @@ impl Coordinator {
         let router = Router::new(shared);
         let calls = Calls { router: router.clone(), peers: options.peers, schemas: Arc::default() };
         tasks.spawn("markers", &data, send_markers(calls.clone(), released));
+        let holds = Arc::new(QueueHolds::default());
+        router.options().table.wait_for_queues(&holds);
+        tasks.spawn("queue holds", &runtime, look_up_when_wanted(calls.clone(), holds));
         let orphan_interval = config.transactions.orphan_check_interval_ms.duration();
         tasks.spawn("orphans", &data, Orphans::new(calls.clone()).run(orphan_interval));
         let lag_interval = config.groups.lag_interval_ms.duration();
@@ -354,6 +359,29 @@ impl Coordinator {
                 shard: self.router.leader_of(group, timeout).await?.0,
             }),
         }
+    }
+
+    /// Those of the topics that a group other than `except` reads. Fails unless every shard
+    /// answers. Needs metadata version 9.
+    pub(crate) async fn read_topics(
+        &self,
+        except: &str,
+        topics: &[TopicId],
+        timeout: Duration,
+    ) -> Result<BTreeSet<TopicId>, CoordinatorError> {
+        let call = |shards| ShardCall::FindReadTopics {
+            shards,
+            except: except.to_owned(),
+            topics: topics.to_vec(),
+        };
+        let mut read = BTreeSet::new();
+        for reply in self.calls.call_all_shards(call, timeout).await? {
+            let ShardReply::Topics(topics) = reply else {
+                return Err(CoordinatorError::OtherAnswer);
+            };
+            read.extend(topics);
+        }
+        Ok(read)
     }
 
     /// Answers the call of another broker, which waits for `timeout`.

@@ -90,6 +90,9 @@ impl AssignmentOptions {
         }
         let mut settings = PartitionSettings::new(&self.config, &config);
         settings.log.priority = write_priority(topic);
+        settings.may_have_jobs = !topic.internal;
+        settings.has_default_retention =
+            TopicConfig::has_default_retention(defaults, &topic.configs);
         // A merge reads its copies back.
         if self.table.has_lost_metadata() && !topic.internal || topic.merge().is_some() {
             settings.keep_all_records();

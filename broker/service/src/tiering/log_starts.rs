@@ -33,6 +33,8 @@ pub struct RetentionFacts {
     pub head: Option<Head>,
     pub local_start: Offset,
     pub high_watermark: Offset,
+    /// Queues keep the records from here on, whatever their age.
+    pub age_end: Offset,
     pub limits: RetentionLimits,
     /// The segments above the remote end.
     pub local: Vec<SegmentAge>,
@@ -52,6 +54,7 @@ impl RetentionFacts {
             head,
             local_start,
             high_watermark: led.partition.high_watermark(),
+            age_end: led.partition.age_end(),
             limits: led.settings.retention,
             local: head.map_or_else(Vec::new, |head| reader.ages_from(head.remote_end)),
         }
@@ -69,6 +72,7 @@ impl RetentionFacts {
 struct OnDisk<'a> {
     limits: RetentionLimits,
     high_watermark: Offset,
+    age_end: Offset,
     /// The segments above the remote end.
     ages: &'a [SegmentAge],
 }
@@ -80,6 +84,8 @@ pub struct RetentionRound {
     pub raises: Vec<StartRaise>,
     /// The oldest objects of each chain go to [`LogStarts::list_read`].
     pub reads: Vec<Chain>,
+    /// The bytes in the store that only queues keep. Lacks partitions whose list is not read yet.
+    pub held_bytes: Vec<(TopicPartition, u64)>,
 }
 
 #[derive(Debug)]
@@ -164,15 +170,23 @@ impl LogStarts {
             let disk = OnDisk {
                 limits: facts.limits,
                 high_watermark: facts.high_watermark,
+                age_end: facts.age_end,
                 ages: &facts.local,
             };
             let uploaded = trusted.map(|time| self.note_uploaded(partition, &head, time));
             let bytes = self.remote_bytes(partition, epoch, &head).unwrap_or(0);
             let mut known = self.known.remove(&partition).and_then(|it| it.follow(epoch, head));
             let log_start = match known.as_mut().and_then(Known::take_oldest) {
-                Some(oldest) => retained_start(disk, &head, &oldest, bytes, now, uploaded),
+                Some(oldest) => {
+                    let held = estimate_held_bytes(disk, &head, &oldest, bytes, now);
+                    round.held_bytes.push((partition, held.unwrap_or(0)));
+                    retained_start(disk, &head, &oldest, bytes, now, uploaded)
+                }
                 None => retained_start(disk, &head, &[], 0, now, uploaded),
             };
+            if head.last.is_none() {
+                round.held_bytes.push((partition, 0));
+            }
             if known.as_ref().is_none_or(Known::needs_read)
                 && let Some(chain) = Chain::of(partition, &head)
             {
@@ -319,7 +333,8 @@ pub(super) fn start_by_objects(
     limits: RetentionLimits,
     now: TimestampMs,
 ) -> Offset {
-    let disk = OnDisk { limits, high_watermark: head.remote_end, ages: &[] };
+    let disk =
+        OnDisk { limits, high_watermark: head.remote_end, age_end: head.remote_end, ages: &[] };
     let uploaded = Uploaded { end: head.remote_end, time: now };
     retained_start(disk, head, &oldest.objects, oldest.bytes(), Some(now), Some(uploaded))
 }
@@ -349,7 +364,27 @@ fn retained_start(
         ages.push(SegmentAge { end, bytes, largest_timestamp: newest, last_append: newest });
     }
     ages.extend(disk.ages);
-    let state = RetentionState { log_start, high_watermark: disk.high_watermark, now };
-    let count = expired(&ages, &disk.limits, &state, ActivePolicy::MayExpire).len();
+    let count = |now, end: Offset| {
+        let state = RetentionState { log_start, high_watermark: disk.high_watermark.min(end), now };
+        expired(&ages, &disk.limits, &state, ActivePolicy::MayExpire).len()
+    };
+    // Without a time, only sizes count, and they wait for no queue.
+    let count = count(now, disk.age_end).max(count(None, disk.high_watermark));
     ages.iter().take(count).map(|age| age.end).fold(log_start, Offset::max)
+}
+
+/// The part of the store's `bytes` that is past its retention, if a queue holds the oldest object.
+/// Only the times of that object and of the newest are known, so this assumes an even rate.
+fn estimate_held_bytes(
+    disk: OnDisk<'_>,
+    head: &Head,
+    oldest: &[ObjectRef],
+    bytes: u64,
+    now: Option<TimestampMs>,
+) -> Option<u64> {
+    let oldest = oldest.first().map(ObjectRef::age).filter(|age| age.end > disk.age_end)?;
+    let first = oldest.last_append.max(oldest.largest_timestamp);
+    let due_ms = u64::try_from(now?.plus(-disk.limits.ms?).since(first)).ok()?;
+    let all_ms = head.newest.since(first).max(1).unsigned_abs();
+    u64::try_from(u128::from(bytes) * u128::from(due_ms.min(all_ms)) / u128::from(all_ms)).ok()
 }

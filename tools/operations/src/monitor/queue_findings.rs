@@ -87,7 +87,7 @@ impl QueueFindings {
         if self.lost_jobs > 0 {
             remarks.push(format!(
                 "{}: deleted from the topic while unfinished. Publish such jobs again if their source still has them, and \
-                 keep `retention.ms` above the longest delay and backlog. A job that was lost after a redrive may have a \
+                 keep a `retention.ms` or `retention.bytes` that you set above the longest backlog. A job that was lost after a redrive may have a \
                  copy in its dead letter, which `thalweg republish --as-jobs` publishes.",
                 count(self.lost_jobs, "lost job")
             ));

@@ -3,8 +3,6 @@
 //! A `Body` is the whole input of a request, a `Draft` is one parsed record, and the `LineFormat`
 //! has the options that apply to all records.
 
-use std::time::Duration;
-
 use thalweg_client::{Client, DescribedTopic, ErrorCode, TopicId};
 use thalweg_protocol::batch::HEADER_BYTES;
 use thalweg_protocol::codec::varint;
@@ -58,8 +56,6 @@ pub struct TopicRules {
     needs_keys: bool,
     /// Whether the topic is compacted, and not known to be empty.
     pub(super) may_have_keys: bool,
-    /// `None` if records are not deleted by age.
-    retention: Option<Duration>,
     refused_parts: PlainParts,
 }
 
@@ -76,11 +72,6 @@ impl TopicRules {
             batch_bytes_max: if is_compressed { usize::MAX } else { batch_bytes_max(topic) },
             needs_keys,
             may_have_keys: needs_keys && !is_empty,
-            retention: setting(topic, "retention.ms")
-                .parse()
-                .ok()
-                .filter(|_| setting(topic, "cleanup.policy").contains("delete"))
-                .map(Duration::from_millis),
             refused_parts: PlainParts::refused_by(topic),
         }
     }
@@ -88,18 +79,6 @@ impl TopicRules {
     /// Whether the topic's validation refuses a record whose `parts` name no schema.
     pub const fn refuses(&self, parts: PlainParts) -> bool {
         self.refused_parts.overlaps(parts)
-    }
-
-    /// A warning if retention may delete the records before they are due.
-    pub fn delay_warning(&self, shape: &LineFormat) -> Option<String> {
-        let retention = self
-            .retention
-            .filter(|retention| shape.delay.is_some_and(|delay| delay >= *retention))?;
-        Some(format!(
-            "topic {} keeps records for only {}, so they may be deleted before their delay ends; raise its retention.ms",
-            shape.topic,
-            values::age(retention)
-        ))
     }
 
     /// A warning if the line is a copied record, and the topic may have newer records of

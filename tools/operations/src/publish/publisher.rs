@@ -79,7 +79,6 @@ impl Publisher {
         let copy_check =
             CopyCheck::new(client, shape, rules).sharing(&self.search_time, &self.key_samples);
         let mut publication = deliver(&producer, shape, body, body.parts(shape)?, copy_check).await;
-        publication.warnings.extend(rules.delay_warning(shape));
         publication.warnings.extend(of_schemas);
         if publication.failed.is_empty() {
             self.keep(purpose, producer);

@@ -80,6 +80,7 @@ fn produced(bytes: &[u8]) -> bool {
         timestamp_max: TimestampMs::new(i64::MAX),
         timestamp_min: TimestampMs::new(0),
         keys_required: false,
+        delay: None,
     };
     SCRATCH.with_borrow_mut(|scratch| {
         let Ok(header) = check_transactional(bytes, &limits, scratch) else { return false };

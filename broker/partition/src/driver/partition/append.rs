@@ -9,9 +9,10 @@
 use std::sync::Arc;
 
 use thalweg_config::SchemaValidation;
+use thalweg_progress::time_of_delivery;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::batch::{
-    BatchError, BatchHeader, BatchLimits, BriefCheck, RecordVisitor, Scratch,
+    BatchError, BatchHeader, BatchLimits, BriefCheck, DelayLimit, RecordVisitor, Scratch,
     check_briefly_visiting, check_visiting,
 };
 use thalweg_protocol::{
@@ -172,6 +173,13 @@ impl Partition {
             timestamp_max: now.plus(settings.timestamp_after_ms_max),
             timestamp_min: now.plus(settings.timestamp_before_ms_max.saturating_neg()),
             keys_required: settings.keys_required,
+            delay: settings.delay_ms_max().zip(settings.retention_ms()).map(
+                |(delay_ms_max, retention_ms)| DelayLimit {
+                    due_max: now.plus(delay_ms_max),
+                    retention_ms,
+                    read_due: |header| time_of_delivery(Some(header)).moment(),
+                },
+            ),
         }
     }
 

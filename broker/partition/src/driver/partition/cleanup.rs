@@ -7,6 +7,7 @@
 //! checkpoint.
 //!
 //! Retention and compaction need [current settings](thalweg_storage::LogDir::has_current_settings).
+//! Compaction and the default retention also stop at the [holds](crate::QueueHolds) of queues.
 //!
 //! In a tiered partition, the [head](thalweg_storage::Head) in the metadata has the log start for
 //! clients, and the disk begins at the local start. Without tiering the two starts are equal.
@@ -22,12 +23,13 @@ use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_storage::checkpoint::CheckpointError;
 use thalweg_storage::{
     CompactionError, CompactionOptions, CompactionPlan, CompactionRequest, CompactionStats,
-    DeletedSegments, Head, Log, LogError, Reclaiming, SegmentAppend, compact,
+    DeletedSegments, Head, Log, LogError, Reclaiming, SegmentAge, SegmentAppend, compact,
 };
 
 use super::Partition;
 use crate::driver::watch::wait_until;
 use crate::error::PartitionError;
+use crate::queue_holds::TopicHold;
 use crate::state::history::ReplicaPosition;
 use crate::state::leader::Leader;
 use crate::state::replica::Input;
@@ -206,13 +208,19 @@ impl Partition {
         // The log start of a tiered partition rises first, possibly under an earlier leader.
         let mut removed = log.delete_below(bounds.deleted_end).map_err(failed)?;
         let retention_end = self.limit_to_confirmed(log, now, bounds.retention_end);
-        let expired = log.apply_retention(now, retention_end).map_err(failed)?;
-        removed.segments += expired.segments;
-        removed.segments += log.delete_overdue(now, retention_end).map_err(failed)?.segments;
+        let age_end = self.local_age_end().min(retention_end);
+        // Without a time, only sizes count, and they wait for no queue.
+        for (now, end) in [(now, age_end), (None, retention_end)] {
+            removed.segments += log.apply_retention(now, end).map_err(failed)?.segments;
+            removed.segments += log.delete_overdue(now, end).map_err(failed)?.segments;
+        }
         if let Some(start) = self.start_of_followers(log, now) {
             removed.segments += log.delete_below(start).map_err(failed)?.segments;
         }
         drop(guard);
+        if !self.is_tiered() {
+            self.set_held_bytes(self.count_held_bytes(now));
+        }
         if removed.segments > 0 || self.reader.local_start() > local_start {
             self.count_removed(&removed);
         }
@@ -224,7 +232,13 @@ impl Partition {
     fn start_of_followers(&self, log: &Log, now: Option<TimestampMs>) -> Option<Offset> {
         let latest = self.replica.lock().ok()?.leader()?.latest_follower_start();
         let is_later = latest > log.local_start() && !self.is_tiered();
-        is_later.then(|| log.retention_start(now, latest.min(self.high_watermark())))
+        is_later.then(|| self.exact_start(log, now, latest.min(self.high_watermark())))
+    }
+
+    /// [`Log::retention_start`], with regard to queues.
+    fn exact_start(&self, log: &Log, now: Option<TimestampMs>, end: Offset) -> Offset {
+        let by_age = log.retention_start(now, self.local_age_end().min(end));
+        by_age.max(log.retention_start(None, end))
     }
 
     /// Whether a follower that starts at `start`, and is not in sync, has deleted records that this
@@ -294,7 +308,7 @@ impl Partition {
             return Ok(());
         }
         let bounds = self.deletion_bounds();
-        let log_start = log.retention_start(now, bounds.retention_end).max(bounds.deleted_end);
+        let log_start = self.exact_start(log, now, bounds.retention_end).max(bounds.deleted_end);
         if log_start == log.local_start() {
             return Ok(());
         }
@@ -372,6 +386,59 @@ impl Partition {
             self.count_removed(&removed);
         }
         Ok(next)
+    }
+}
+
+/// The holds of queues.
+impl Partition {
+    /// The first offset that a queue [holds](crate::QueueHolds); `None` if that is not known.
+    pub(crate) fn first_held(&self) -> Option<Offset> {
+        match self.directory.queue_holds.get().filter(|_| self.settings.load().may_have_jobs) {
+            Some(holds) => holds.first_held(self.topic_partition, self.directory.flusher().now()),
+            None => Some(TopicHold::NOTHING),
+        }
+    }
+
+    /// The records from this offset on must not be deleted for their age.
+    pub fn age_end(&self) -> Offset {
+        if !self.settings.load().retention_waits() {
+            return TopicHold::NOTHING;
+        }
+        self.first_held().unwrap_or(Offset::ZERO)
+    }
+
+    /// The same for the disk. Queues read the records of a tiered partition from the store.
+    fn local_age_end(&self) -> Offset {
+        if self.is_tiered() { TopicHold::NOTHING } else { self.age_end() }
+    }
+
+    /// The bytes that only queues have kept from retention or compaction, when this broker last
+    /// checked the retention as the leader.
+    pub fn held_bytes(&self) -> u64 {
+        self.held_bytes.load(Ordering::Relaxed)
+    }
+
+    pub fn set_held_bytes(&self, bytes: u64) {
+        self.held_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    /// May block on the disk.
+    fn count_held_bytes(&self, now: Option<TimestampMs>) -> u64 {
+        let settings = self.settings();
+        let is_compacted = settings.log.compaction.is_some();
+        if !is_compacted && !settings.retention_waits() {
+            return 0;
+        }
+        let Some(first) = self.first_held() else { return self.held_bytes() };
+        if first >= self.high_watermark() {
+            return 0;
+        }
+        let due_before = now.zip(settings.retention_ms()).map(|(now, ms)| now.plus(-ms));
+        let is_due = |age: &&SegmentAge| {
+            is_compacted || Some(age.last_append.max(age.largest_timestamp)) < due_before
+        };
+        let ages = self.reader.ages_from(first.max(self.reader.local_start()));
+        ages.iter().take_while(is_due).map(|age| age.bytes).sum()
     }
 }
 

@@ -17,6 +17,7 @@ use thalweg_storage::LastStop;
 use crate::api::Services;
 use crate::api::clients::{LastingRefusals, RefusedBatch};
 use crate::api::registry::is_led_here;
+use crate::coordinator::HoldReport;
 use crate::replication::{leaders_without_log, lost_replicas, measure_footprints, usable_bytes};
 use crate::tiering::{Losses, led_partitions};
 
@@ -41,6 +42,9 @@ pub fn own_problems(services: &Services) -> Vec<OwnProblem> {
     problems.extend(damaged_journals(&image, table));
     problems.extend(registry(services, &image));
     problems.extend(compaction(services));
+    if let Some(holds) = table.queue_holds().and_then(|holds| holds.newest()) {
+        problems.extend(HoldReport::of(&holds, table, &image).problems(me));
+    }
     problems.extend(refused_writes(services, &image));
     problems.extend(store(services, &image));
     problems.extend(tiered_losses(services, &image));

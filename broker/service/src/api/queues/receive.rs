@@ -7,8 +7,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use thalweg_protocol::native::Verdict;
 use thalweg_protocol::{ErrorCode, TopicName, TopicPartition};
-use thalweg_queues::{Delivery, Fetch, QueueError, Request, Response};
+use thalweg_queues::{Acknowledgement, Delivery, Fetch, QueueError, Request, Response};
 
 use super::copies::{forbidden_copies, own_letters};
 use crate::api::groups::EachPartition;
@@ -96,6 +97,7 @@ impl Call for Receive {
             forbidden = forbidden_copies(&services, &context, &group);
             fetch.may_add_topics = forbidden.is_none();
         }
+        let late_releases = refuse_late_releases(&mut request, &services);
         let acknowledged: Vec<_> =
             request.acknowledgements.iter().map(|(topic_partition, _)| *topic_partition).collect();
         let begun = match services.queues.begin(&group, request) {
@@ -119,6 +121,9 @@ impl Call for Receive {
             }
             count_deliveries(&received, &services, &context);
             received.partitions.extend(refused);
+            for (index, topic_partition, failure) in late_releases {
+                received.acknowledged.insert(index, (topic_partition, Err(failure)));
+            }
             Ok(received)
         })
     }
@@ -135,6 +140,36 @@ fn count_deliveries(received: &Received, services: &Services, context: &Context)
         replica.count_delivered(bytes, records);
         context.meter.read([(partition.topic, bytes)]);
     }
+}
+
+/// Removes the releases whose delay a topic's retention does not allow. Returns each with its index
+/// among the acknowledgements.
+fn refuse_late_releases(
+    request: &mut Request,
+    services: &Services,
+) -> Vec<(usize, TopicPartition, Failure)> {
+    let refusal = |topic_partition, acknowledgement: &Acknowledgement| {
+        let Acknowledgement::Receipt(_, decision) = acknowledgement else { return None };
+        let delay = decision.delay.filter(|_| decision.verdict == Verdict::Release)?;
+        let delay_ms = i64::try_from(delay.as_millis()).unwrap_or(i64::MAX);
+        let partition = services.table.get(topic_partition).ok()?;
+        let delay_ms_max = partition.settings().delay_ms_max().filter(|max| delay_ms > *max)?;
+        let message = format!(
+            "{partition}: the topic's retention.ms would delete the job during a delay of \
+             {delay_ms} ms; release it with at most {delay_ms_max} ms, or raise or reset retention.ms"
+        );
+        Some(Failure::new(ErrorCode::InvalidRequest, message))
+    };
+    let mut refused = Vec::new();
+    let mut index = 0;
+    request.acknowledgements.retain(|(topic_partition, acknowledgement)| {
+        let failure = refusal(*topic_partition, acknowledgement);
+        let is_allowed = failure.is_none();
+        refused.extend(failure.map(|failure| (index, *topic_partition, failure)));
+        index += 1;
+        is_allowed
+    });
+    refused
 }
 
 /// Removes the partitions of the queue's own dead-letter topic from a fetch, which would add that

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use thalweg_cluster::Image;
 use thalweg_groups::{Commit, CommitItem};
-use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset};
 
 use crate::api::audit::partition_name;
 use crate::api::{Context, Services};
@@ -28,7 +28,8 @@ pub(super) async fn add_epochs(services: &Services, context: &Context, commit: &
     let image = services.metadata.image();
     let starts: Vec<_> = commit.items.iter_mut().filter(|it| needs_epoch(it, &image)).collect();
     let partitions = starts.iter().map(|start| start.partition).collect();
-    let ends = services.groups.leader_offsets().high_watermarks(&image, partitions, wait_max).await;
+    let leaders = services.groups.leader_offsets();
+    let ends = leaders.in_epochs_of(&image, partitions, Isolation::ReadUncommitted, wait_max).await;
     for start in starts {
         let is_committed = ends.get(&start.partition).is_some_and(|end| *end >= start.offset);
         if is_committed && let Some(entry) = image.partition(start.partition) {

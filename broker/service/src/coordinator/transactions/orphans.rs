@@ -9,15 +9,14 @@
 //! `transactions.orphan_check_interval_ms`. Each shard writes a record before it answers, which a
 //! deposed leader cannot commit. Kafka's `WriteTxnMarkers` runs the same check at once.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
 use thalweg_cluster::OFFSETS_TOPIC;
 use thalweg_groups::{Request, ShardResponse};
 use thalweg_partition::OpenTransaction;
-use thalweg_protocol::{BrokerId, PartitionIndex, ProducerId, TopicPartition, TransactionNumber};
+use thalweg_protocol::{ProducerId, TopicPartition, TransactionNumber};
 use thalweg_runtime::run_blocking;
 
 use crate::coordinator::calls::{Calls, is_committed, known_to_any};
@@ -144,22 +143,17 @@ impl Orphans {
     /// For each suspect, whether any shard of the cluster knows it. Fails unless every shard
     /// answers.
     async fn known(&self, suspects: &[Suspect]) -> Result<Vec<bool>, CoordinatorError> {
-        let mut by_leader: BTreeMap<BrokerId, Vec<PartitionIndex>> = BTreeMap::new();
-        for entry in &self.calls.router.offsets_topic(ANSWER_MAX).await?.partitions {
-            if entry.leader == BrokerId::NONE {
-                return Err(CoordinatorError::NoLeader { shard: entry.index });
-            }
-            by_leader.entry(entry.leader).or_default().push(entry.index);
-        }
-        let answers = by_leader.into_iter().map(|(leader, shards)| async move {
+        self.calls.router.offsets_topic(ANSWER_MAX).await?;
+        let call = |shards| {
             let suspects = suspects.iter().map(Suspect::producer_and_participant).collect();
-            let call = ShardCall::CheckOrphans { shards, suspects };
-            match self.calls.call(leader, call, ANSWER_MAX).await? {
-                ShardReply::Known(known) => Ok(known),
-                _ => Err(CoordinatorError::OtherAnswer),
-            }
-        });
-        known_to_any(&try_join_all(answers).await?, suspects.len())
+            ShardCall::CheckOrphans { shards, suspects }
+        };
+        let mut answers = Vec::new();
+        for reply in self.calls.call_all_shards(call, ANSWER_MAX).await? {
+            let ShardReply::Known(known) = reply else { return Err(CoordinatorError::OtherAnswer) };
+            answers.push(known);
+        }
+        known_to_any(&answers, suspects.len())
     }
 
     /// Returns whether the transaction was still open, and its abort is committed.

@@ -57,6 +57,11 @@ pub(super) async fn retain(options: TieringOptions, mut updates: watch::Receiver
             led.retain(|led| starts.is_urgent(led));
         } else {
             next_round = now.plus(interval);
+            if let Some(holds) = options.table.queue_holds()
+                && led.iter().any(|led| led.partition.settings().retention_waits())
+            {
+                holds.renew(now).await;
+            }
         }
         let led = led.into_iter().map(|led| (led.directory(), led)).collect();
         let mut facts = logs.read(led, RetentionFacts::of).await;
@@ -65,6 +70,11 @@ pub(super) async fn retain(options: TieringOptions, mut updates: watch::Receiver
         facts.retain(|facts| facts.is_current(&options.table));
         let round = starts.round(&facts, expiry_time, options.clock.trusted_time());
         unread.extend(round.reads.into_iter().map(|chain| (chain.partition, chain)));
+        for (topic_partition, bytes) in round.held_bytes {
+            if let Ok(partition) = options.table.get(topic_partition) {
+                partition.set_held_bytes(bytes);
+            }
+        }
         for raise in round.raises.iter().filter(|raise| raise.log_start > Offset::ZERO) {
             tracing::info!(partition = %raise.partition, log_start = %raise.log_start, "raising the log start of a tiered partition");
         }

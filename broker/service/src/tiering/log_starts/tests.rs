@@ -44,6 +44,7 @@ fn facts(ms: Option<i64>, bytes: Option<u64>) -> RetentionFacts {
         head: Some(head),
         local_start: Offset::ZERO,
         high_watermark: local.end,
+        age_end: local.end,
         limits: RetentionLimits { ms, bytes },
         local: vec![local],
     }
@@ -130,6 +131,20 @@ fn without_the_store_only_all_objects_expire() {
     assert_eq!(round(&mut starts, &facts, 130), (None, 1), "a failed read is repeated");
     assert_eq!(round(&mut starts, &facts, 131), (Some(30), 0), "one read is under way");
     assert_eq!(starts.remote_bytes(AT, facts.epoch, &facts.head.unwrap()), None);
+}
+
+#[test]
+fn queue_holds_objects_against_age_but_not_size() {
+    let age_end = Offset::new(15);
+    let by_age = RetentionFacts { age_end, ..facts(Some(100), None) };
+    assert_eq!(round(&mut with_all_objects(&by_age), &by_age, 1_000), (Some(10), 0));
+    let by_size = RetentionFacts { age_end, ..facts(Some(100), Some(100)) };
+    assert_eq!(round(&mut with_all_objects(&by_size), &by_size, 1_000), (Some(30), 0));
+
+    let held = RetentionFacts { age_end: Offset::ZERO, ..by_age };
+    let now = Some(TimestampMs::new(120));
+    let round = with_all_objects(&held).round(std::slice::from_ref(&held), now, now);
+    assert_eq!(round.held_bytes, [(AT, 150)], "half of the time in the store is overdue");
 }
 
 #[test]

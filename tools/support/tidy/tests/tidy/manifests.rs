@@ -30,7 +30,10 @@ const ORDER: &[(&str, &str)] = &[
         "broker/cluster",
         "protocol verdicts safeguards units storage config problems runtime metrics",
     ),
-    ("broker/partition", "protocol safeguards units storage config problems runtime metrics"),
+    (
+        "broker/partition",
+        "protocol safeguards units storage config progress problems runtime metrics",
+    ),
     ("broker/auth", "protocol sasl tls download safeguards config runtime metrics cluster"),
     (
         "broker/service",

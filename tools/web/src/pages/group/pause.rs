@@ -28,7 +28,7 @@ const PAUSE: Switch = Switch {
     subcommand: "queue pause",
     title: "Pause the queue",
     effect: "The queue delivers no jobs until you resume it. Workers stay connected, and finish the jobs that they have. \
-             Producers can still publish, and retention does not wait.",
+             Producers can still publish, and only the default retention waits for the jobs.",
 };
 
 const RESUME: Switch = Switch {
