@@ -30,7 +30,7 @@ use thalweg_protocol::kafka::share_group_heartbeat::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
 use thalweg_protocol::{BrokerId, MemberEpoch, Offset, PartitionIndex, TopicId};
-use thalweg_test::internal::one_broker::{Fixture, create, within};
+use thalweg_test::internal::one_broker::{Fixture, create, read, values, within};
 use thalweg_units::ByteSize;
 
 use crate::kafka::client::KafkaClient;
@@ -207,6 +207,70 @@ async fn heartbeat_creates_a_group_with_its_settings() {
     assert_eq!((setting.value.as_deref(), setting.config_source), (Some("by_duration:P36500D"), 8));
     assert_eq!(member.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
     assert_eq!(member.acquire(10, &[]).await, [(0, 0, 1)]);
+}
+
+/// The stored settings of a group, as `KEY=VALUE`.
+async fn stored_settings(fixture: &Fixture, group: &str) -> Vec<String> {
+    let all = within(fixture.client().admin().group_settings(group)).await.unwrap();
+    all.iter().filter(|it| !it.is_default).map(|it| format!("{}={}", it.key, it.value)).collect()
+}
+
+#[tokio::test]
+async fn first_join_creates_a_queue_that_loses_no_job() {
+    let fixture = start().await;
+    let client = fixture.client();
+    within(client.admin().delete_group("q")).await.unwrap();
+    let mut member = Member::new(&fixture, "new", "1").await;
+    assert_eq!(member.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
+    assert_eq!(member.acquire(1, &[]).await, [(0, 0, 1)]);
+    assert_eq!(member.acknowledge(&[(0, 0, &[REJECT])]).await, ErrorCode::NONE);
+    assert_eq!(values(&read(&client, "dlq.new", 1).await), ["a"]);
+    let expected = [
+        "errors.deadletterqueue.copy.record.enable=true",
+        "errors.deadletterqueue.topic.name=dlq.new",
+        "share.auto.created=true",
+        "share.auto.offset.reset=earliest_unless_read",
+        "share.isolation.level=read_committed",
+        "share.retry.backoff.ms=1000",
+    ];
+    assert_eq!(stored_settings(&fixture, "new").await, expected);
+
+    assert_eq!(member.set("share.ordering", "key").await, ErrorCode::NONE);
+    member.heartbeat(MemberEpoch::LEAVE).await;
+    within(client.admin().delete_group("new")).await.unwrap();
+    assert_eq!(stored_settings(&fixture, "new").await, ["share.ordering=key"]);
+}
+
+#[tokio::test]
+async fn first_join_begins_at_the_end_beside_another_group() {
+    let fixture = start().await;
+    let mut member = Member::new(&fixture, "new", "1").await;
+    assert_eq!(member.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
+    // The queue has begun with the join, and not with the first fetch.
+    member.client.produce(9, "t", batch(&["e"])).await;
+    assert_eq!(member.acquire(10, &[]).await, [(4, 4, 1)]);
+
+    let mut chosen = Member::new(&fixture, "chosen", "1").await;
+    assert_eq!(chosen.set("share.auto.offset.reset", "earliest").await, ErrorCode::NONE);
+    assert_eq!(chosen.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
+    assert_eq!(chosen.acquire(1, &[]).await, [(0, 0, 1)]);
+}
+
+#[tokio::test]
+async fn queue_from_before_the_safe_defaults_keeps_its_settings() {
+    let fixture = Fixture::start_with(|config| config.initial_metadata_version = Some(8));
+    let client = fixture.client();
+    create(&client, "t", 1, &[]).await;
+    let mut member = Member::new(&fixture, "old", "1").await;
+    assert_eq!(member.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
+    assert_eq!(member.set("share.auto.created", "true").await, ErrorCode::INVALID_CONFIG);
+    within(client.admin().upgrade_cluster()).await.unwrap();
+    let mut second = Member::new(&fixture, "old", "2").await;
+    assert_eq!(second.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
+    within(client.admin().create_queue(NewQueue::new("old").topic("t"))).await.unwrap();
+    assert_eq!(stored_settings(&fixture, "old").await, [""; 0]);
+    within(client.admin().create_queue(NewQueue::new("new").topic("t"))).await.unwrap();
+    assert_eq!(stored_settings(&fixture, "new").await.len(), 5);
 }
 
 /// The backlog of one topic can serve each fetch at once. The other topic must be opened and

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use thalweg_client::{
-    Acknowledgement, AdminError, AlterTopic, Client, CommitOffset, Compression, DELIVER_AT_HEADER,
-    Delivery, LockReceipt, NewQueue, NewTopic, Queue, Record, Verdict,
+    Acknowledgement, AdminError, Client, CommitOffset, Compression, DELIVER_AT_HEADER, Delivery,
+    LockReceipt, NewQueue, NewTopic, Queue, Record, Verdict,
 };
 use thalweg_config::BrokerConfig;
 use thalweg_harness::until_async;
@@ -170,26 +170,6 @@ async fn only_committed_records_are_delivered() {
     for receipt in jobs.take(&["behind", "committed"]).await {
         jobs.decide(&receipt, Verdict::Accept).await.unwrap();
     }
-}
-
-#[tokio::test]
-async fn key_advances_when_compaction_removes_its_failed_record() {
-    let mut jobs = Jobs::start(&[("share.ordering", "key")]).await;
-    let compact = AlterTopic::new("jobs").set("cleanup.policy", "compact");
-    within(jobs.client.admin().alter_topic(compact)).await.unwrap();
-    jobs.send(&["a1", "b1", "a2", "a3"]).await;
-    let receipts = jobs.take(&["a1", "b1"]).await;
-    jobs.decide(&receipts[0], Verdict::Release).await.unwrap();
-    jobs.decide(&receipts[1], Verdict::Accept).await.unwrap();
-    until_async("the log is compacted", async || {
-        let status = jobs.client.admin().compact("jobs", 0).await;
-        status.is_ok_and(|it| it.cleaned_end.get() == 4)
-    })
-    .await;
-    // The leader may still have the removed records in its memory.
-    jobs.restart();
-    jobs.decide(&jobs.take(&["a3"]).await[0], Verdict::Accept).await.unwrap();
-    jobs.await_figures([0; 5]).await;
 }
 
 #[tokio::test]
@@ -448,6 +428,7 @@ async fn receiver_does_not_bring_back_a_removed_topic() {
 async fn invalid_settings_change_nothing() {
     let jobs = Jobs::start(&[]).await;
     let admin = jobs.client.admin();
+    let before = within(admin.group_settings("mail")).await.unwrap();
     for (key, value) in [
         ("share.nothing", "1"),
         ("share.record.lock.duration.ms", "0"),
@@ -458,7 +439,7 @@ async fn invalid_settings_change_nothing() {
         let error = within(admin.alter_group_settings("mail", changes)).await.unwrap_err();
         assert!(error.to_string().contains(key), "{error}");
     }
-    assert!(within(admin.group_settings("mail")).await.unwrap().iter().all(|it| it.is_default));
+    assert_eq!(within(admin.group_settings("mail")).await.unwrap(), before);
 }
 
 #[tokio::test]

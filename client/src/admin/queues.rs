@@ -26,7 +26,9 @@ pub struct NewQueue {
 }
 
 impl NewQueue {
-    /// A queue with the default settings, which begins at the first records of its topics.
+    /// A queue that begins at the first records of its topics. Unless its settings say otherwise,
+    /// it skips aborted records, backs off after a failure, and copies its dead jobs to the topic
+    /// `dlq.GROUP`, which the broker creates.
     pub fn new(group: impl Into<String>) -> Self {
         Self {
             group: group.into(),
@@ -170,8 +172,8 @@ impl Admin {
         .await
     }
 
-    /// Changes settings of a group, all together or not at all; `None` restores a default. Returns
-    /// all settings. They stay when the group is deleted.
+    /// Changes settings of a group, all together or not at all; `None` restores a default, in a
+    /// queue the value of a new queue. Returns all settings. They stay when the group is deleted.
     pub async fn alter_group_settings<K: Into<String>, V: Into<String>>(
         &self,
         group: &str,

@@ -21,7 +21,8 @@ pub(crate) struct CreateArgs {
     group: String,
     #[command(flatten)]
     options: SharedArgs,
-    /// Succeed even if the queue exists already; it is not changed
+    /// Succeed even if the queue exists already; it is not changed, unless a share consumer has
+    /// created it
     #[arg(long)]
     if_not_exists: bool,
     #[command(flatten)]
@@ -39,7 +40,7 @@ pub(crate) struct AlterArgs {
     /// Deliver records without regard to their keys, also those that wait behind their key now
     #[arg(long, conflicts_with = "ordered")]
     unordered: bool,
-    /// A setting to reset to Kafka's default; may be given several times
+    /// A setting to reset to the value of a new queue; may be given several times
     #[arg(long = "reset", value_name = "KEY")]
     resets: Vec<String>,
     #[command(flatten)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_cluster::StopsInForce;
+use thalweg_cluster::{Image, StopsInForce};
 use thalweg_config::{RuleDemand, SettingBound, TopicConfig, TopicOverrides, TopicRule};
 use thalweg_protocol::native::{
     ConfigEntry, DescribeTopicLimitsRequest, DescribeTopicLimitsResponse,
@@ -20,8 +20,7 @@ impl Call for DescribeTopicLimitsRequest {
     fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Self::Response> {
         let image = services.metadata.image();
         let Some(topic) = image.topic_named(&self.topic) else {
-            let all = image.settings().topic_rules().values();
-            let rules: Vec<_> = all.filter(|rule| rule.pattern.matches(&self.topic)).collect();
+            let rules = rules_for(&image, &self.topic);
             return Started::Ready(Ok(DescribeTopicLimitsResponse {
                 rules: rules.iter().map(ToString::to_string).collect(),
                 stop: None,
@@ -37,8 +36,13 @@ impl Call for DescribeTopicLimitsRequest {
     }
 }
 
+/// The rules for a new topic with this name.
+pub(super) fn rules_for<'a>(image: &'a Image, topic: &str) -> Vec<&'a TopicRule> {
+    image.settings().topic_rules().values().filter(|rule| rule.pattern.matches(topic)).collect()
+}
+
 /// The value of the strictest bound, for each default that breaks a rule.
-fn nearest_allowed(defaults: &TopicOverrides, rules: &[&TopicRule]) -> Vec<ConfigEntry> {
+pub(super) fn nearest_allowed(defaults: &TopicOverrides, rules: &[&TopicRule]) -> Vec<ConfigEntry> {
     let config = TopicConfig::resolve(defaults, &TopicOverrides::new());
     let mut strictest: BTreeMap<&str, SettingBound> = BTreeMap::new();
     for rule in rules {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_cluster::{Heartbeats, ImageWatches, MetadataHandle};
-use thalweg_config::BrokerConfig;
+use thalweg_config::{BrokerConfig, GroupSettings};
 use thalweg_groups::{QueueCall, QueueReply};
 use thalweg_metrics::CoordinatorMetrics;
 use thalweg_partition::{Fetched, OffsetQuery, PartitionTable, ReadFrom};
@@ -185,6 +185,13 @@ impl Executor {
         let image = self.options.metadata.image();
         let invalid =
             |what| ApiError::new(ErrorCode::InvalidConfig, format!("topic {topic} {what}"));
+        if !GroupSettings::of(image.group_configs().of(&group)).writes_letters {
+            return Err(invalid(
+                "takes no letters of this queue, whose creator may not write to it \
+                 (errors.deadletterqueue.enable=false); name the topic with \
+                 `thalweg queue alter QUEUE --dead-letter-topic TOPIC`",
+            ));
+        }
         let target = image
             .topic_named(topic.as_str())
             .ok_or_else(|| invalid("does not exist; create it"))?;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use thalweg_config::AccessMode;
-use thalweg_harness::until_async;
+use thalweg_harness::{CapturedLog, until, until_async};
 use thalweg_protocol::access::Operation::{AlterConfigs, Describe, Read, Write};
 use thalweg_protocol::access::ResourceKind::{Group, Topic};
 use thalweg_protocol::kafka::describe_share_group_offsets::{
@@ -12,7 +12,7 @@ use thalweg_protocol::native::{self, JobOutcome, JobState};
 use thalweg_protocol::{ErrorCode, Offset, TopicId, kafka};
 
 use super::setup::{
-    FIRST, RightsSetup, USER, allow, commit, discard, list_jobs, receive, share_fetch,
+    FIRST, RightsSetup, USER, allow, commit, discard, fetch, list_jobs, receive, share_fetch,
 };
 
 const QUEUE: &str = "workers";
@@ -204,4 +204,35 @@ async fn dead_letters_need_the_right_on_a_topic_in_the_trash() {
     assert_eq!(refused.code, ErrorCode::NotAuthorized, "{refused}");
     setup.set_acls(rights().into_iter().chain([allow(Read, Topic, "orders")])).await;
     setup.native.native(&request).await.unwrap();
+}
+
+/// The readers of the dead-letter topic must not get records on the word of a user who may not
+/// write to that topic.
+#[tokio::test]
+async fn creator_without_rights_on_letters_keeps_its_dead_jobs() {
+    let log = CapturedLog::of_process();
+    let mut setup = start().await;
+    let topic = setup.topic("orders").await;
+    let letters = setup.topic("dlq.workers").await;
+    setup.set_acls([allow(Read, Group, QUEUE), allow(Read, Topic, "orders")]).await;
+    let topics = commit(QUEUE, topic, 0).topics;
+    let start = native::StartQueueRequest { group: QUEUE.to_owned(), is_reset: false, topics };
+    until_async("the queue exists", async || setup.native.native(&start).await).await;
+    let mut skip = discard(QUEUE, topic, 0);
+    skip.changes[0].action = native::JobAction::Skip;
+    until_async("the job is dead", async || {
+        let changed = setup.native.native(&skip).await;
+        changed.is_ok_and(|it| it.outcomes == [JobOutcome::Changed])
+    })
+    .await;
+    until("the letter is refused", || log.has_line(&[QUEUE, "whose creator may not write"])).await;
+
+    change_settings(&mut setup, &[("errors.deadletterqueue.topic.name", "dlq.workers")]).await;
+    // The topic has had one record from its creation.
+    let fetch = fetch(letters, 1, 100);
+    until_async("the letter is written", async || {
+        let fetched = setup.admin.native(&fetch).await.unwrap();
+        !fetched.topics[0].partitions[0].records.is_empty()
+    })
+    .await;
 }

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use thalweg_client::{Client, ErrorCode, Job, NewQueue, NewTopic, Record, Worker};
+use thalweg_client::{
+    Admin, AdminError, Client, ErrorCode, Job, NewQueue, NewTopic, Record, Worker,
+};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
@@ -39,6 +41,7 @@ impl QueueBench<'_> {
         admin.create_topic(topic.config("durability", "synced")).await?;
         let ordering = if is_ordered { "key" } else { "none" };
         let queue = NewQueue::new(name).topic(name).setting("share.ordering", ordering);
+        let queue = queue.setting("errors.deadletterqueue.topic.name", "");
         let measured = async {
             admin.create_queue(queue).await?;
             measurement.await
@@ -46,7 +49,7 @@ impl QueueBench<'_> {
         let measured = measured.await;
         let deleted = [
             admin.delete_group(name).await,
-            admin.alter_group_settings(name, [("share.ordering", None::<&str>)]).await.map(drop),
+            remove_settings(&admin, name).await,
             purge_topic(&admin, name).await,
         ];
         let measured = measured?;
@@ -113,4 +116,9 @@ pub(super) fn identify(job: &Job) -> Result<(u32, u64), Failure> {
         Failure::failed(format!("the record at offset {} is not of this run", record.offset))
     })?;
     Ok((u32::from_be_bytes(key), u64::from_be_bytes(number)))
+}
+
+async fn remove_settings(admin: &Admin, group: &str) -> Result<(), AdminError> {
+    let stored = admin.group_settings(group).await?.into_iter().filter(|it| !it.is_default);
+    admin.alter_group_settings(group, stored.map(|it| (it.key, None::<&str>))).await.map(drop)
 }

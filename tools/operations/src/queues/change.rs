@@ -6,9 +6,12 @@ use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, DescribedGroup, ErrorCode, NewQueue};
-use thalweg_config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings};
+use thalweg_config::{
+    DEAD_LETTER_COPY, DEAD_LETTER_ENABLE, DEAD_LETTER_TOPIC, EARLIEST_UNLESS_READ, GroupSettings,
+    QUEUE_AUTO_CREATED, QUEUE_OFFSET_RESET,
+};
 
-use super::options::{Changes, QueueOptions, presets};
+use super::options::{Changes, QueueOptions};
 use super::topics::{missing_dead_letter_topic, missing_topics, unfit};
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
@@ -27,7 +30,8 @@ pub struct QueueRequest {
     /// offsets.
     #[schemars(length(min = 1))]
     pub group: String,
-    /// Succeed even if the queue exists already; it is not changed.
+    /// Succeed even if the queue exists already; it is not changed, unless a share consumer has
+    /// created it.
     #[serde(default)]
     pub if_not_exists: bool,
     #[serde(flatten)]
@@ -53,7 +57,7 @@ impl QueueRequest {
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct QueueChange {
-    /// Settings to reset to their defaults, which are those of Kafka.
+    /// Settings to reset to the values of a new queue.
     #[serde(default)]
     pub resets: Vec<String>,
     #[serde(flatten)]
@@ -97,39 +101,46 @@ pub fn create<'a>(
         let QueueRequest { group, if_not_exists, options } = request;
         request.check()?;
         let mut changes = options.changes(&[])?;
-        let existing = match admin.describe_queue(group).await {
-            Ok(queue) if *if_not_exists => {
-                let Before { topics, settings } =
-                    Before::read(admin, group, Some(&queue.group)).await?;
-                let result = QueueDone::new(group, topics, &settings);
-                return Ok(Warned { result, warnings: Vec::new() });
-            }
-            Ok(_) => {
+        let (existing, is_queue) = match admin.describe_queue(group).await {
+            Ok(queue) => (Some(queue.group), true),
+            Err(error) => match error.code() {
+                Some(ErrorCode::UnknownGroup) => (None, false),
+                Some(ErrorCode::GroupKind) => (Some(idle_group(admin, group).await?), false),
+                _ => return Err(error.into()),
+            },
+        };
+        if is_queue && !is_auto_created(admin, group).await {
+            if !*if_not_exists {
                 let text = format!(
                     "queue {group} exists already; `thalweg queue alter {group}` changes it"
                 );
                 return Err(Failure::new(FailureKind::Conflict, text));
             }
-            Err(error) => match error.code() {
-                Some(ErrorCode::UnknownGroup) => None,
-                Some(ErrorCode::GroupKind) => Some(idle_group(admin, group).await?),
-                _ => return Err(error.into()),
-            },
-        };
-        let before = Before::read(admin, group, existing.as_ref()).await?;
-        let presets = presets(group);
+            let Before { topics, settings } = Before::read(admin, group, existing.as_ref()).await?;
+            let result = QueueDone::new(group, topics, &settings);
+            return Ok(Warned { result, warnings: Vec::new() });
+        }
+        let mut before = Before::read(admin, group, existing.as_ref()).await?;
+        before.forget_first_join();
+        // The broker would store these values, too, but not yet during an upgrade. Naming them
+        // also has the user's rights on the dead-letter topic checked before anything changes.
+        let defaults = GroupSettings::of_new_queue(group);
         let kept = before.settings.iter().filter(|(key, value)| {
-            !changes.contains_key(*key) && presets.get(*key) != Some(*value)
+            !changes.contains_key(*key) && defaults.get(*key) != Some(*value)
         });
         let mut warnings: Vec<_> =
             kept.map(|(key, value)| kept_setting_warning(group, key, value)).collect();
-        if existing.is_some() {
+        if is_queue {
+            warnings.push(format!(
+                "note: a share consumer had created queue {group}, which continues at its offsets"
+            ));
+        } else if existing.is_some() {
             warnings.push(format!(
                 "note: the queue continues at the offsets of consumer group {group}"
             ));
         }
         for (key, value) in
-            presets.into_iter().filter(|(key, _)| !before.settings.contains_key(key))
+            defaults.into_iter().filter(|(key, _)| !before.settings.contains_key(key))
         {
             changes.entry(key).or_insert(Some(value));
         }
@@ -155,8 +166,19 @@ pub fn alter<'a>(
         if options.names_letter_topic() && !before.settings.contains_key(DEAD_LETTER_COPY) {
             changes.entry(DEAD_LETTER_COPY.to_owned()).or_insert(Some("true".to_owned()));
         }
+        // The broker would choose the same topic, but would not create it.
+        if let Some(topic @ None) = changes.get_mut(DEAD_LETTER_TOPIC) {
+            *topic = Some(GroupSettings::default_letter_topic(group));
+        }
         apply(admin, group, options, changes, before).await
     })
+}
+
+/// Whether a worker has come before the queue's creation, which then takes the queue over. False
+/// for a user who may not see the settings.
+async fn is_auto_created(admin: &Admin, group: &str) -> bool {
+    let settings = admin.group_settings(group).await;
+    settings.is_ok_and(|all| QueueSettings::of(all).effective().is_auto_created)
 }
 
 pub(super) async fn idle_group(admin: &Admin, group: &str) -> Result<DescribedGroup, Failure> {
@@ -249,6 +271,16 @@ impl Before {
             described.iter().flat_map(|it| &it.offsets).map(|it| it.name.clone()).collect();
         let settings = QueueSettings::of(admin.group_settings(group).await?).changed_values();
         Ok(Self { topics, settings })
+    }
+
+    /// Leaves out the values that a queue has only because a share consumer has created it, so
+    /// that they are replaced.
+    pub(super) fn forget_first_join(&mut self) {
+        self.settings.remove(QUEUE_AUTO_CREATED);
+        self.settings.retain(|key, it| key != QUEUE_OFFSET_RESET || it != EARLIEST_UNLESS_READ);
+        if self.settings.remove(DEAD_LETTER_ENABLE).is_some_and(|value| value == "false") {
+            self.settings.remove(DEAD_LETTER_TOPIC);
+        }
     }
 }
 

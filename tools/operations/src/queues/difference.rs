@@ -9,7 +9,7 @@ use thalweg_client::{Admin, ErrorCode};
 use thalweg_config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings};
 
 use super::change::{Before, QueueChange, QueueDone, QueueRequest, alter, create, idle_group};
-use super::options::{QueueOptions, presets};
+use super::options::QueueOptions;
 use super::topics::{missing_dead_letter_topic, unfit};
 use crate::failure::Failure;
 use crate::results::Warned;
@@ -51,16 +51,21 @@ impl QueueDifference {
         options: &'a QueueOptions,
     ) -> BoxFuture<'a, Result<Self, Failure>> {
         Box::pin(async move {
-            let (described, is_new) = match admin.describe_queue(group).await {
-                Ok(queue) => (Some(queue.group), false),
+            let (described, is_queue) = match admin.describe_queue(group).await {
+                Ok(queue) => (Some(queue.group), true),
                 Err(error) => match error.code() {
-                    Some(ErrorCode::UnknownGroup) => (None, true),
-                    Some(ErrorCode::GroupKind) => (Some(idle_group(admin, group).await?), true),
+                    Some(ErrorCode::UnknownGroup) => (None, false),
+                    Some(ErrorCode::GroupKind) => (Some(idle_group(admin, group).await?), false),
                     _ => return Err(error.into()),
                 },
             };
-            let before = Before::read(admin, group, described.as_ref()).await?;
-            let mut after = if is_new { presets(group) } else { BTreeMap::new() };
+            let mut before = Before::read(admin, group, described.as_ref()).await?;
+            let is_new = !is_queue || GroupSettings::of(&before.settings).is_auto_created;
+            if is_new {
+                before.forget_first_join();
+            }
+            let mut after =
+                if is_new { GroupSettings::of_new_queue(group) } else { BTreeMap::new() };
             after.extend(before.settings.clone());
             after.extend(options.checked_settings()?);
             if options.names_letter_topic() {
@@ -71,7 +76,7 @@ impl QueueDifference {
             let difference = Self {
                 group: group.to_owned(),
                 is_new,
-                converts_group: is_new && described.is_some(),
+                converts_group: !is_queue && described.is_some(),
                 added_topics: options.topics.iter().filter(is_added).cloned().collect(),
                 unlisted_topics: unlisted.cloned().collect(),
                 settings: changed_settings((!is_new).then_some(&before.settings), &after),

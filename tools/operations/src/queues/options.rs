@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use thalweg_client::StartAt;
-use thalweg_config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings};
+use thalweg_config::{DEAD_LETTER_TOPIC, GroupSettings};
 
 use crate::failure::Failure;
 use crate::read::StartFrom;
@@ -14,9 +14,7 @@ use crate::topics::settings::{self, Settings};
 use crate::values;
 use crate::wording::Wording;
 
-const BACKOFF: &str = "share.retry.backoff.ms";
-
-/// Values of settings, by name. `None` restores Kafka's default.
+/// Values of settings, by name. `None` restores the default.
 pub(super) type Changes = BTreeMap<String, Option<String>>;
 
 /// The topics and settings of a queue.
@@ -92,7 +90,7 @@ impl QueueOptions {
             ),
             ("share.delivery.count.limit", self.attempts.map(|count| count.to_string())),
             ("share.record.lock.duration.ms", time("lock", self.lock.as_deref())?),
-            (BACKOFF, time("backoff", self.backoff.as_deref())?),
+            ("share.retry.backoff.ms", time("backoff", self.backoff.as_deref())?),
             (DEAD_LETTER_TOPIC, self.dead_letter_topic.clone()),
         ];
         let named = named.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)));
@@ -105,19 +103,6 @@ impl QueueOptions {
         }
         Ok(changes)
     }
-}
-
-/// The settings in which a new queue differs from Kafka's defaults, so that it skips and drops no
-/// record.
-pub(super) fn presets(group: &str) -> BTreeMap<String, String> {
-    let presets: [(&str, &str); 5] = [
-        ("share.auto.offset.reset", "earliest"),
-        ("share.isolation.level", "read_committed"),
-        (BACKOFF, "1000"),
-        (DEAD_LETTER_TOPIC, &format!("dlq.{group}")),
-        (DEAD_LETTER_COPY, "true"),
-    ];
-    presets.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 
 fn invalid(name: &str, text: &str, problem: Wording) -> Failure {

@@ -25,13 +25,14 @@ fn queue_is_created_and_changed() {
     run(&broker, "topic create more").good();
     broker.run_with(&["produce", "more"], b"old\n").good();
     let alter = "queue alter mail --topic more --from end --unordered --attempts 0 --lock 2min";
-    let changed =
-        run(&broker, &format!("{alter} --no-dead-letters --reset share.retry.backoff.ms"));
+    let changed = run(&broker, &format!("{alter} --no-dead-letters --backoff 0s"));
     assert_eq!(
         changed.good().stdout,
         "changed queue mail\n  topics        jobs, more\n  order         none\n  attempts      unlimited\n  \
          lock          2min\n  back-off      none\n  dead letters  dropped\n"
     );
+    let reset = run(&broker, "queue alter mail --reset share.retry.backoff.ms").good().stdout;
+    assert!(reset.contains("back-off      1s"), "{reset}");
     broker.run_with(&["produce", "more"], b"new\n").good();
     await_lag(&broker, 1);
     let ignored = run(&broker, "queue alter mail --topic more --from beginning").good().stderr;
@@ -80,7 +81,7 @@ fn refused_queue_leaves_nothing_behind() {
         ("create q", 2, "--topic"),
         ("create q --topic typo", 1, "--create-topics creates it"),
         ("create q --topic a/b --create-topics", 1, "a/b"),
-        ("create q/1 --topic jobs", 2, "name another topic with --dead-letter-topic"),
+        ("create q --topic jobs --dead-letter-topic a/b", 2, "name another topic with"),
         (&*long, 2, "255 bytes"),
         ("create q --topic jobs --dead-letter-topic table", 2, "it is compacted"),
         ("create q --topic jobs --dead-letter-topic copy", 2, "a read-only mirror"),
@@ -112,8 +113,7 @@ fn delayed_record_comes_at_its_time() {
     }
     run(&broker, "produce jobs --delay 1s --header thalweg.deliver.at=1").failed(2, &["leave out"]);
     assert_eq!(produce("10m", b"late\n").good().stderr.matches("warning").count(), 0);
-    let beyond = produce("3650d", b"never\n").good().stderr;
-    assert!(beyond.contains("deleted before their delay ends"), "{beyond}");
+    assert_eq!(produce("3650d", b"never\n").good().stderr.matches("warning").count(), 0);
     let before = wall_clock();
     produce("500ms", b"soon\n").good();
     assert_eq!(run(&broker, "work mail --count 1 -- cat").good().stdout, "soon");

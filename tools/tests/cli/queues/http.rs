@@ -124,7 +124,11 @@ fn bad_requests_finish_no_record() {
         (json!({ "group": "q" }), 400, "at least one topic"),
         (json!({ "group": "q", "topics": ["jobs"], "order": true }), 400, "unknown field `order`"),
         (json!({ "group": "q", "topics": ["typo"] }), 404, "create_topics creates it"),
-        (json!({ "group": "q/1", "topics": ["jobs"] }), 400, "another dead_letter_topic"),
+        (
+            json!({ "group": "q", "topics": ["jobs"], "dead_letter_topic": "a/b" }),
+            400,
+            "another dead_letter_topic",
+        ),
     ] {
         http.json("POST", "/v1/queues", &body).failed(status, &[text]);
     }

@@ -6,6 +6,7 @@ mod http;
 mod jobs;
 mod mistakes;
 mod redrive;
+mod retention;
 mod routes;
 mod work;
 mod worker;

@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use thalweg_cluster::SAFE_DEFAULTS_SINCE;
 use thalweg_cluster::request::ChangeGroupConfigs;
-use thalweg_config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings, SettingSource};
+use thalweg_config::{
+    DEAD_LETTER_COPY, DEAD_LETTER_ENABLE, DEAD_LETTER_TOPIC, GroupSettings, SettingSource,
+};
 use thalweg_protocol::native::{GroupSettingValue, GroupSettingsRequest, GroupSettingsResponse};
 
 use crate::api::audit::{AuditedChanges, AuditedEffect, Intent};
@@ -46,9 +49,10 @@ impl Call for GroupSettingsRequest {
 pub(super) async fn change_group(
     services: &Services,
     context: &Context,
-    change: ChangeGroupConfigs,
+    mut change: ChangeGroupConfigs,
     timeout: Duration,
 ) -> Result<(), Failure> {
+    complete_change(services, &mut change, timeout).await?;
     check_dead_letters(services, context, &change, timeout).await?;
     let before = services.metadata.image();
     let group = change.group.clone();
@@ -66,6 +70,41 @@ pub(super) async fn change_group(
             (old != new).then(|| format!("set {name} to {} (was {})", shown(new), shown(old)));
         AuditedEffect::StoredAs(Vec::from_iter(changed))
     }));
+    Ok(())
+}
+
+/// In a queue, a reset must not bring back a default of Kafka that skips or drops jobs: it stores
+/// the value of a new queue. Naming a dead-letter topic lets the queue write to it.
+async fn complete_change(
+    services: &Services,
+    ChangeGroupConfigs { group, changes, .. }: &mut ChangeGroupConfigs,
+    timeout: Duration,
+) -> Result<(), Failure> {
+    let image = services.metadata.image();
+    if image.metadata_version() < SAFE_DEFAULTS_SINCE {
+        // Kafka's `AlterConfigs` resets all settings, and an earlier controller lacks some.
+        changes.retain(|(key, value)| {
+            value.is_some() || !GroupSettings::needs_safe_defaults(key, None)
+        });
+        return Ok(());
+    }
+    let stored = image.group_configs().of(group);
+    let names = |name: &str| changes.iter().any(|(key, _)| key == name);
+    if stored.contains_key(DEAD_LETTER_ENABLE)
+        && names(DEAD_LETTER_TOPIC)
+        && !names(DEAD_LETTER_ENABLE)
+    {
+        changes.push((DEAD_LETTER_ENABLE.to_owned(), None));
+    }
+    let mut safe = GroupSettings::of_new_queue(group);
+    safe.retain(|key, _| stored.contains_key(key));
+    let resets_safe_value = changes.iter().any(|(key, it)| it.is_none() && safe.contains_key(key));
+    // The settings of a deleted queue can be removed.
+    if resets_safe_value && !services.groups.topics_of(group, timeout).await?.is_empty() {
+        for (key, value) in changes.iter_mut().filter(|(_, value)| value.is_none()) {
+            *value = safe.remove(key);
+        }
+    }
     Ok(())
 }
 
@@ -87,6 +126,7 @@ async fn check_dead_letters(
         // The controller refuses an invalid change.
         let Ok(value) = GroupSettings::check(name, value.as_deref()) else { continue };
         discloses |= name == DEAD_LETTER_TOPIC
+            || name == DEAD_LETTER_ENABLE && value.as_deref() != Some("false")
             || name == DEAD_LETTER_COPY && value.as_deref() == Some("true");
         stored.remove(name);
         stored.extend(value.map(|value| (name.clone(), value)));

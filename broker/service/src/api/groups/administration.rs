@@ -1,6 +1,7 @@
 //! Lists, describes and deletes groups.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use thalweg_groups::{
     AssignedTopic, DescribedGroup, GroupKind, GroupState, ListedGroup, ShardResponse,
@@ -9,6 +10,7 @@ use thalweg_protocol::PartitionIndex;
 
 use super::ask::{EachGroup, check_distinct, for_each, led_shards, refused};
 use super::audit::delete_audited;
+use crate::api::queues::forget_defaults;
 use crate::api::{
     Authorized, Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, View, Wait,
 };
@@ -134,7 +136,15 @@ impl Call for Delete {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<EachGroup<()>> {
         let all = for_each(self.0, move |name| {
             let deleted = delete_audited(&services, &context, &name);
-            async move { (name, deleted.response().await) }
+            let services = Arc::clone(&services);
+            let context = context.clone();
+            async move {
+                let deleted = deleted.response().await;
+                if deleted.is_ok() {
+                    forget_defaults(&services, &context, &name).await;
+                }
+                (name, deleted)
+            }
         });
         Started::pending(async move { Ok(all.await) })
     }

@@ -9,6 +9,7 @@ use thalweg_protocol::MemberEpoch;
 use thalweg_units::Millis;
 
 use super::ask::ask;
+use crate::api::queues::prepare_join;
 use crate::api::{
     Authorized, Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started,
 };
@@ -73,15 +74,23 @@ impl Call for QueueHeartbeat {
         let session_timeout_ms = whole(settings.session_timeout).min(max).max(min);
         let heartbeat_interval_ms = whole(settings.heartbeat_interval).min(session_timeout_ms / 3);
         let heartbeat = with_sender(Heartbeat { session_timeout_ms, ..heartbeat }, &context);
-        ask(
-            &services,
-            thalweg_groups::Request::QueueHeartbeat(heartbeat, role),
-            &context,
-            move |answer| {
+        let may_create = role == MemberRole::ShareConsumer && heartbeat.epoch == MemberEpoch::JOIN;
+        let send = move |services: &Services, context: &Context, heartbeat| {
+            let request = thalweg_groups::Request::QueueHeartbeat(heartbeat, role);
+            ask(services, request, context, move |answer| {
                 let ShardResponse::Heartbeat(answer) = answer else { return None };
                 Some(paced(answer, heartbeat_interval_ms))
-            },
-        )
+            })
+        };
+        if !may_create {
+            return send(&services, &context, heartbeat);
+        }
+        Started::pending(async move {
+            if let Some(names) = &heartbeat.names {
+                prepare_join(&services, &context, &heartbeat.group, names).await?;
+            }
+            send(&services, &context, heartbeat).response().await
+        })
     }
 }
 

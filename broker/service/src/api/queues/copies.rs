@@ -19,7 +19,8 @@ pub(super) fn forbidden_copies(
 ) -> Option<TopicName> {
     let view = Guard::new(services, context).view_to_check(Operation::Write)?;
     let settings = GroupSettings::of(services.metadata.image().group_configs().of(group));
-    let topic = settings.dead_letter_topic.filter(|_| settings.copies_dead_records)?;
+    let copies = settings.copies_dead_records && settings.writes_letters;
+    let topic = settings.dead_letter_topic.filter(|_| copies)?;
     (!view.allows(Operation::Write, Resource::Topic(topic.as_str()))).then_some(topic)
 }
 

@@ -2,7 +2,9 @@
 //! settings those of `configs`.
 
 mod copies;
+mod defaults;
 mod export;
+mod first_join;
 mod jobs;
 mod lost_locks;
 mod offsets;
@@ -10,6 +12,8 @@ mod receive;
 mod start_epochs;
 
 pub(super) use copies::check_start;
+pub(super) use defaults::forget_defaults;
 pub use export::{ExportQueue, Exported};
+pub(super) use first_join::prepare_join;
 pub use offsets::{DeleteQueueOffsets, StartQueue};
 pub use receive::{Receive, Received};

@@ -1,11 +1,16 @@
 //! Creates queues, and resets and deletes their start offsets.
 
+use std::sync::Arc;
+
 use thalweg_groups::{
     Commit, DeleteOffsets, GroupError, GroupKind, QueueStart, Request, ShardResponse,
 };
 use thalweg_protocol::ErrorCode;
 
 use super::copies::check_start;
+use super::defaults::{
+    NameUse, QueueCreator, adopt_queue, has_safe_defaults, name_use, prepare_queue,
+};
 use super::start_epochs::add_epochs;
 use crate::api::audit::{AuditedChanges, AuditedEffect, Intent};
 use crate::api::groups::{EachPartition, OffsetChange, ask, audit_offsets, done, refused};
@@ -36,19 +41,41 @@ impl Call for StartQueue {
         Ok(Permit::whole())
     }
 
-    fn begin(
-        mut self,
-        Checked { services, context, .. }: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
-            check_start(&services, &context, &self.0, self.1).await?;
-            add_epochs(&services, &context, &mut self.0).await;
-            self.carry_out(&services, &context).response().await
+            self.prepare(&services, &context).await?;
+            self.store(&services, &context).await
         })
     }
 }
 
 impl StartQueue {
+    /// Gives the queue its defaults, if this request creates it.
+    async fn prepare(&self, services: &Arc<Services>, context: &Context) -> Result<(), Failure> {
+        let Self(Commit { group, .. }, start) = self;
+        if *start == QueueStart::Reset || !has_safe_defaults(services) {
+            return Ok(());
+        }
+        match (name_use(services, context, group).await?, start) {
+            (NameUse::Free, _) | (NameUse::IdleGroup, QueueStart::Create) => {
+                prepare_queue(services, context, group, QueueCreator::Administrator).await
+            }
+            (NameUse::Queue, QueueStart::Create) => adopt_queue(services, context, group).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// The caller has checked the rights on the group and on the topics.
+    pub(super) async fn store(
+        mut self,
+        services: &Services,
+        context: &Context,
+    ) -> Result<EachPartition<()>, Failure> {
+        check_start(services, context, &self.0, self.1).await?;
+        add_epochs(services, context, &mut self.0).await;
+        self.carry_out(services, context).response().await
+    }
+
     fn carry_out(self, services: &Services, context: &Context) -> Started<EachPartition<()>> {
         let Self(commit, start) = self;
         let begin = |commit| ask(services, Request::StartQueue(commit, start), context, done);

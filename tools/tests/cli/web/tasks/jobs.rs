@@ -46,7 +46,7 @@ fn stuck_key_is_freed_by_a_retry_and_a_skip() {
 
 #[test]
 fn job_without_a_letter_is_dropped_only_by_name() {
-    let (_folder, broker, worker) = started(&[]);
+    let (_folder, broker, worker) = started(&[(DEAD_LETTERS.0, "")]);
     let http = Http::of(&broker);
     worker.publish("events", &["a1"]);
     worker.postpone(&worker.take(&["a1"])[0]);

@@ -255,7 +255,7 @@ fn queue_is_reset_and_deleted_like_a_group() {
     worker.take(&["a1", "b1"]);
 
     let deleted = line(&broker, "group delete mail --yes").good();
-    assert!(deleted.stderr.contains("the settings stay"), "{deleted:?}");
+    assert!(deleted.stderr.contains("the dead-letter topic stays"), "{deleted:?}");
     line(&broker, "group describe mail").failed(1, &["mail"]);
 }
 

@@ -1,0 +1,80 @@
+//! Prepares the queue that the join of a share consumer creates.
+//!
+//! Such a queue begins at the first records, so that it skips no job. But if another group reads a
+//! topic, the queue may be its successor, and would repeat its work. There it begins at the end.
+
+use std::sync::Arc;
+
+use thalweg_config::{EARLIEST_UNLESS_READ, GroupSettings, QUEUE_OFFSET_RESET};
+use thalweg_groups::{Commit, CommitItem, QueueStart};
+use thalweg_protocol::{LeaderEpoch, MemberEpoch};
+
+use super::defaults::{
+    NameUse, QueueCreator, has_safe_defaults, name_use, not_ready, prepare_queue,
+};
+use super::offsets::StartQueue;
+use crate::api::{Context, Failure, Guard, Operation, Services};
+
+/// Does nothing if a group has the name. `names` are the topics of the member.
+pub(in crate::api) async fn prepare_join(
+    services: &Arc<Services>,
+    context: &Context,
+    group: &str,
+    names: &[String],
+) -> Result<(), Failure> {
+    if !has_safe_defaults(services) || name_use(services, context, group).await? != NameUse::Free {
+        return Ok(());
+    }
+    prepare_queue(services, context, group, QueueCreator::ShareConsumer).await?;
+    let items = ends_of_read_topics(services, context, group, names).await?;
+    if items.is_empty() {
+        return Ok(());
+    }
+    let commit = Commit {
+        group: group.to_owned(),
+        member: String::new(),
+        instance: None,
+        epoch: MemberEpoch::NONE,
+        is_strict: true,
+        items,
+    };
+    let results = StartQueue(commit, QueueStart::Create).store(services, context).await?;
+    results.into_iter().try_for_each(|(_, result)| result)
+}
+
+/// The ends of those of the topics that another group reads. Empty if somebody has chosen where the
+/// queue begins.
+async fn ends_of_read_topics(
+    services: &Services,
+    context: &Context,
+    group: &str,
+    names: &[String],
+) -> Result<Vec<CommitItem>, Failure> {
+    let image = services.metadata.image();
+    let stored = image.group_configs().of(group);
+    if stored.get(QUEUE_OFFSET_RESET).is_none_or(|value| value != EARLIEST_UNLESS_READ) {
+        return Ok(Vec::new());
+    }
+    let view = Guard::new(services, context).view();
+    let mut topics: Vec<_> =
+        names.iter().filter_map(|name| view.id_for(Operation::Read, name)).collect();
+    topics.retain(|topic| image.topic(*topic).is_some_and(|topic| !topic.internal));
+    if topics.is_empty() {
+        return Ok(Vec::new());
+    }
+    let read = services.groups.read_topics(group, &topics, context.timeout).await;
+    let read = read.map_err(|error| not_ready(group, &error.to_string()))?;
+    let read = read.into_iter().filter_map(|topic| image.topic(topic));
+    let partitions: Vec<_> = read.flat_map(|topic| topic.partition_ids()).collect();
+    let isolation = GroupSettings::of(stored).isolation();
+    let leaders = services.groups.high_watermarks();
+    let asked = partitions.iter().copied().collect();
+    let ends = leaders.in_epochs_of(&image, asked, isolation, context.timeout / 2).await;
+    let item = |partition| {
+        let no_end = || not_ready(group, "a leader of its topics does not answer");
+        let offset = *ends.get(&partition).ok_or_else(no_end)?;
+        let leader_epoch = LeaderEpoch::UNCHECKED;
+        Ok(CommitItem { partition, offset, leader_epoch, metadata: String::new() })
+    };
+    partitions.into_iter().map(item).collect()
+}
