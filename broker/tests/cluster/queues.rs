@@ -33,19 +33,14 @@ async fn no_replica_compacts_unfinished_jobs() {
         let record = Record::to(&topic).key("a").value(value);
         within(producer.send(record).await.unwrap()).await.unwrap();
     }
-    for leader in [1, 2, 3].map(BrokerId::new) {
-        until_async("the broker leads", async || {
-            drop(admin.elect_leader(&topic, 0, LeaderChoice::Broker(leader)).await);
-            partition_until(&client, &topic, "a leader", |_| true).await.leader == leader
-        })
-        .await;
-        within(admin.compact(&topic, 0)).await.unwrap();
+    let id = cluster.image(1).topic_named(&topic).unwrap().id;
+    for broker in [1, 2, 3].map(BrokerId::new) {
+        within(admin.compact_replica(id, 0, broker)).await.unwrap();
         let status = until_async("the compaction ends", async || {
-            admin.compaction_status(&topic, 0).await.ok().filter(|status| !status.waits)
+            admin.replica_compaction_status(id, 0, broker).await.ok().filter(|status| !status.waits)
         })
         .await;
-        assert!(status.runs > 0, "broker {leader}: {status:?}");
-        assert_eq!(status.cleaned_end, Offset::ZERO, "broker {leader}");
+        assert_eq!((status.runs, status.cleaned_end), (1, Offset::ZERO), "broker {broker}");
     }
     assert_eq!(read_values(&client, &topic, 3).await, ["a1", "a2", "a3"]);
 }
