@@ -34,7 +34,7 @@ impl Days {
 
     fn publish(&self, options: &str, lines: &str) {
         let line = format!("produce jobs --key-separator : {options}");
-        self.broker.run_with(&Vec::from_iter(line.split_whitespace()), lines.as_bytes()).good();
+        self.broker.run_with(&line.split_whitespace().collect::<Vec<_>>(), lines.as_bytes()).good();
     }
 
     fn skip(&mut self, days: u64) {
