@@ -67,7 +67,7 @@ async fn ends_of_read_topics(
     let read = read.into_iter().filter_map(|topic| image.topic(topic));
     let partitions: Vec<_> = read.flat_map(|topic| topic.partition_ids()).collect();
     let isolation = GroupSettings::of(stored).isolation();
-    let leaders = services.groups.high_watermarks();
+    let leaders = services.groups.leader_offsets();
     let asked = partitions.iter().copied().collect();
     let ends = leaders.in_epochs_of(&image, asked, isolation, context.timeout / 2).await;
     let item = |partition| {
