@@ -15,6 +15,7 @@ use std::cmp::Ordering;
 use bytes::Bytes;
 
 use self::json::Wildcards;
+use crate::TimeRange;
 use crate::batch::RecordRef;
 use crate::declare::described;
 
@@ -53,6 +54,8 @@ described! {
         pub key_part: Option<String>,
         /// Whether the conditions on the key refer to its decoded text if the key has a schema.
         pub decodes_key: bool,
+        /// The range in which the timestamp must lie.
+        pub times: TimeRange,
     }
 }
 
@@ -311,7 +314,8 @@ impl RecordFilter {
         };
         let passes_key = passes_framed && self.decodes_key && key_has_schema(record);
         let passes_value = passes_framed && value_has_schema(record);
-        (passes_key || self.matches_key(record.key))
+        self.times.contains(record.timestamp)
+            && (passes_key || self.matches_key(record.key))
             && self.headers.iter().all(has_header)
             && (passes_value || self.matches_value(record.value))
     }

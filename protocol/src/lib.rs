@@ -28,6 +28,7 @@ pub mod native;
 mod offset;
 #[cfg(feature = "testing")]
 pub mod testing;
+mod time_range;
 mod transaction;
 
 pub use error_code::{ErrorCode, Retry};
@@ -36,6 +37,7 @@ pub use id::{
     PartitionIndex, ProducerEpoch, ProducerId, TopicId, TopicName, TopicNameError, TopicPartition,
 };
 pub use offset::{LeaderEpoch, Offset, Sequence, TimestampMs};
+pub use time_range::TimeRange;
 pub use transaction::{AbortedTransaction, Isolation, ProducerPair, TransactionNumber};
 
 /// The header of a record that delays its delivery by a queue. Its value is a moment, such as

@@ -63,7 +63,9 @@ pub use compaction::{
 pub use error::{LogError, ReadError};
 pub use future::{CopyError, FutureLog};
 pub use head::{Head, Suspicion};
-pub use index::{AbortedFile, ChecksumFormat, KEY_INDEX_SUFFIX, KeyEntry, KeyRun, ListedBatch};
+pub use index::{
+    AbortedFile, ChecksumFormat, KEY_INDEX_SUFFIX, KeyEntry, KeyRun, ListedBatch, ZONE_MAP_SUFFIX,
+};
 pub use journal::{
     JOURNAL_CHECKPOINT_FILE, JOURNAL_FOLDER, JournalLimits, JournalReport, JournalUsage,
     JournalWork, RunJobs, WriteBack, inspect_journal,

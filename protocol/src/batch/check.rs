@@ -10,7 +10,7 @@ use super::reader::Batch;
 use super::record::{Fields, HeadersRef, take_record};
 use super::scratch::Scratch;
 use super::visitor::RecordVisitor;
-use crate::{DELIVER_AT_HEADER, Sequence, TimestampMs};
+use crate::{DELIVER_AT_HEADER, Sequence, TimeRange, TimestampMs};
 
 /// The maximum number of records that an error names.
 const INDEXES_MAX: usize = 1000;
@@ -86,7 +86,16 @@ pub fn check_transactional(
     limits: &BatchLimits,
     scratch: &mut Scratch,
 ) -> Result<BatchHeader, BatchError> {
-    check_visiting(batch, limits, scratch, None::<&mut ()>)
+    check_visiting(batch, limits, scratch, None::<&mut ()>).map(|valid| valid.header)
+}
+
+/// The facts that a check has found about a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ValidBatch {
+    /// The header with which the batch is stored.
+    pub header: BatchHeader,
+    /// The timestamps that the producer has given to the records.
+    pub times: TimeRange,
 }
 
 /// Like [`check_transactional`], and shows each record to the `visitor`.
@@ -95,15 +104,15 @@ pub fn check_visiting(
     limits: &BatchLimits,
     scratch: &mut Scratch,
     visitor: Option<&mut impl RecordVisitor>,
-) -> Result<BatchHeader, BatchError> {
-    check_records_with(batch, limits, scratch, visitor, |header, _| header)
+) -> Result<ValidBatch, BatchError> {
+    check_records_with(batch, limits, scratch, visitor, |valid, _| valid)
 }
 
 /// The result of [`check_briefly`] for a batch that is not refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BriefCheck {
-    /// The batch is valid, and has this header.
-    Valid(BatchHeader),
+    /// The batch is valid.
+    Valid(ValidBatch),
     /// The batch may be valid, but takes longer to check.
     Unfinished,
 }
@@ -141,13 +150,13 @@ pub(super) const fn outside_transaction(header: BatchHeader) -> Result<BatchHead
     if header.attributes.is_transactional() { Err(BatchError::Transactional) } else { Ok(header) }
 }
 
-/// Like [`check_visiting`], and calls `then` with the header and the uncompressed records.
+/// Like [`check_visiting`], and calls `then` with its result and the uncompressed records.
 pub(super) fn check_records_with<T>(
     batch: &[u8],
     limits: &BatchLimits,
     scratch: &mut Scratch,
     visitor: Option<&mut impl RecordVisitor>,
-    then: impl FnOnce(BatchHeader, &[u8]) -> T,
+    then: impl FnOnce(ValidBatch, &[u8]) -> T,
 ) -> Result<T, BatchError> {
     let found = batch.len();
     if found > limits.batch_bytes_max {
@@ -161,11 +170,13 @@ pub(super) fn check_records_with<T>(
     let codec = check_header(&header)?;
     let data = batch.get(HEADER_BYTES..).unwrap_or_default();
     let check = |records: &[u8]| {
-        let max_timestamp = match visitor {
+        let (oldest, newest) = match visitor {
             Some(visitor) => check_records(&header, records, limits, visitor)?,
             None => check_records_alone(&header, records, limits)?,
         };
-        Ok(then(with_max_timestamp(header, data, max_timestamp), records))
+        let header = with_max_timestamp(header, data, newest);
+        let times = TimeRange::at(oldest).hull(TimeRange::at(newest));
+        Ok(then(ValidBatch { header, times }, records))
     };
     if codec == Compression::None {
         return check(data);
@@ -256,19 +267,20 @@ fn check_records_alone(
     header: &BatchHeader,
     data: &[u8],
     limits: &BatchLimits,
-) -> Result<TimestampMs, BatchError> {
+) -> Result<(TimestampMs, TimestampMs), BatchError> {
     check_records(header, data, limits, &mut ())
 }
 
-/// Checks all records; returns their largest timestamp.
+/// Checks all records; returns their smallest and their largest timestamp.
 fn check_records(
     header: &BatchHeader,
     data: &[u8],
     limits: &BatchLimits,
     visitor: &mut impl RecordVisitor,
-) -> Result<TimestampMs, BatchError> {
+) -> Result<(TimestampMs, TimestampMs), BatchError> {
     let record_count = header.record_count;
     let mut rest = data;
+    let mut smallest = i64::MAX;
     let mut largest = i64::MIN;
     let mut without_key = Vec::new();
     for index in 0..record_count {
@@ -282,6 +294,7 @@ fn check_records(
             fault,
         })?;
         let timestamp = check_record(&fields, index, position, header, limits)?;
+        smallest = smallest.min(timestamp);
         largest = largest.max(timestamp);
         if !fields.headers.is_empty()
             && let Some(limit) = &limits.delay
@@ -301,7 +314,7 @@ fn check_records(
         return Err(BatchError::KeyMissing { indexes: without_key });
     }
     visitor.finish(record_count);
-    Ok(TimestampMs::new(largest))
+    Ok((TimestampMs::new(smallest), TimestampMs::new(largest)))
 }
 
 /// Checks a record's offset delta and timestamp; returns the timestamp.

@@ -27,14 +27,15 @@ mod records;
 mod refused_record;
 mod rewriter;
 mod scratch;
+mod times;
 mod visitor;
 
 pub use abort_filter::AbortFilter;
 pub use attributes::{Attributes, TimestampType, UnknownTimestampType};
 pub use builder::{BatchBuilder, NO_HEADERS, RecordHeader};
 pub use check::{
-    BatchLimits, BriefCheck, DelayLimit, check_briefly, check_briefly_visiting, check_copied,
-    check_produced, check_transactional, check_visiting,
+    BatchLimits, BriefCheck, DelayLimit, ValidBatch, check_briefly, check_briefly_visiting,
+    check_copied, check_produced, check_transactional, check_visiting,
 };
 pub use compression::{Compression, UnknownCompression};
 pub use error::{BatchError, RecordFault};
@@ -52,4 +53,5 @@ pub use rewriter::{BatchRewriter, cut_below, excerpt, offsets_only, without_reco
 #[expect(deprecated, reason = "the released name stays")]
 pub use scratch::INFLATED_BYTES_MAX;
 pub use scratch::{RATIO_MAX, Scratch, UNCOMPRESSED_BYTES_MAX};
+pub use times::plain_times;
 pub use visitor::RecordVisitor;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::check::{BatchLimits, check_records_with, outside_transaction};
+use super::check::{BatchLimits, ValidBatch, check_records_with, outside_transaction};
 use super::codecs::BatchCompressor;
 use super::compression::Compression;
 use super::error::BatchError;
@@ -65,7 +65,7 @@ impl Recompressor {
     ) -> Result<(BatchHeader, Bytes), BatchError> {
         let Self { scratch, compressor, compressed } = self;
         let codec = compressor.codec();
-        let build = |header: BatchHeader, records: &[u8]| {
+        let build = |ValidBatch { header, .. }, records: &[u8]| {
             let data = if codec == Compression::None {
                 records
             } else if compressor.compress(records, compressed).is_ok() {

@@ -111,7 +111,7 @@ apis! {
     /// Lists or changes the settings of the cluster.
     ClusterSettings(ClusterSettingsRequest) = 26, "cluster_settings", 0..=0;
     /// Searches a partition by key, header, field or text.
-    FindRecords(FindRecordsRequest) = 27, "find_records", 0..=1;
+    FindRecords(FindRecordsRequest) = 27, "find_records", 0..=2;
     /// Checks the cluster, and describes each problem with its remedy.
     ListProblems(ListProblemsRequest) = 28, "list_problems", 0..=0;
     /// The settings of the responding broker.

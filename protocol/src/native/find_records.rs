@@ -7,7 +7,9 @@ use super::{Api, Request, Wire};
 use crate::batch::{Headers, Record};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::filter::{FieldComparison, FieldCondition, HeaderCondition, Operator, RecordFilter};
-use crate::{Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, encode_struct};
+use crate::{
+    Isolation, LeaderEpoch, Offset, PartitionIndex, TimeRange, TimestampMs, TopicId, encode_struct,
+};
 
 message! {
     /// Searches a range of one partition at its leader, from the newest end, until a limit is
@@ -24,6 +26,10 @@ message! {
     /// client can decode and test it. Such a value begins with a 0 and the four bytes of a schema
     /// id above 0, or its record has the header `__value_schema_id`. With `decodes_key`,
     /// `passes_framed` and `undecoded` apply to keys, too.
+    ///
+    /// A leader passes over the parts of a log that have no record within `times`. So the first hit
+    /// of a filter with only `times` shows cheaply where that range of time ends. Earlier versions
+    /// return the records of all times, and leave that condition to the client.
     pub struct FindRecordsRequest {
         /// The topic.
         pub topic: TopicId,
@@ -42,7 +48,7 @@ message! {
         /// Stop after reading about this number of bytes.
         pub bytes_max: u32,
         /// The conditions, which must all match. In version 0 the filter ends after
-        /// `passes_framed`.
+        /// `passes_framed`, and in version 1 after `decodes_key`.
         pub filter: RecordFilter,
     }
 
@@ -94,6 +100,7 @@ encode_struct! {
     EncodedComparison {
         path: String, operator: u8, value: String, alternative: Option<FieldCondition>
     }
+    TimeRange { start: TimestampMs, end: TimestampMs }
     HeaderCondition { name: String, value: Bytes }
     FieldCondition { path: String, value: String }
     Record {
@@ -151,6 +158,9 @@ impl Wire for RecordFilter {
             self.key_part.encode(writer);
             self.decodes_key.encode(writer);
         }
+        if writer.version() >= 2 {
+            self.times.encode(writer);
+        }
     }
 
     fn decode(reader: &mut Reader, _: &'static str) -> Result<Self, DecodeError> {
@@ -168,6 +178,9 @@ impl Wire for RecordFilter {
             filter.comparisons = comparisons.collect::<Result<_, _>>()?;
             filter.key_part = Wire::decode(reader, "RecordFilter.key_part")?;
             filter.decodes_key = Wire::decode(reader, "RecordFilter.decodes_key")?;
+        }
+        if reader.version() >= 2 {
+            filter.times = Wire::decode(reader, "RecordFilter.times")?;
         }
         Ok(filter)
     }

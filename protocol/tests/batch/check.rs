@@ -454,7 +454,8 @@ fn brief_check_tells_its_budget_from_the_limit() {
         let limits = BatchLimits { inflated_bytes_max, ..sample::limits() };
         check_briefly(&batch, &limits, budget_bytes, &mut Scratch::new())
     };
-    assert_eq!(briefly(raw + 1, raw), check(&batch).map(BriefCheck::Valid));
+    let Ok(BriefCheck::Valid(valid)) = briefly(raw + 1, raw) else { unreachable!("it fits") };
+    assert_eq!(Ok(valid.header), check(&batch));
     assert_eq!(briefly(raw, raw - 1), Ok(BriefCheck::Unfinished));
     assert!(matches!(briefly(raw - 1, raw - 1), Err(BatchError::Inflated { .. })));
 }

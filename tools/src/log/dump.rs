@@ -8,6 +8,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_protocol::batch::Scratch;
 use thalweg_storage::{
     AbortedFile, DirectoryIdentity, EpochTable, FileKind, PartitionMetadata, StartMark,
+    ZONE_MAP_SUFFIX,
 };
 
 use super::checkpoints::{self, CheckpointKind};
@@ -312,6 +313,7 @@ fn name(file_type: FileType, path: &Path) -> &'static str {
         FileType::CompactionCopy => "copy of the progress of compaction",
         FileType::PartitionMetadata => "partition metadata",
         FileType::Identity => "identity of a log directory",
+        FileType::Checkpoint if path.to_string_lossy().ends_with(ZONE_MAP_SUFFIX) => "zone map",
         FileType::Checkpoint => {
             CheckpointKind::of(path).map_or_else(|| checkpoint_name(path), CheckpointKind::name)
         }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use thalweg_operations::failure::Failure;
 use thalweg_storage::{
     COMPACTION_COPY_FILE, EPOCH_FILE, FileKind, FileName, KEY_INDEX_SUFFIX, METADATA_FILE,
+    ZONE_MAP_SUFFIX,
 };
 
 /// Files up to this size are read into memory at once. A larger file does not have the type that
@@ -46,6 +47,7 @@ pub(super) fn file_type(path: &Path) -> FileType {
         "clean-stop" => return FileType::Checkpoint,
         // Also the unfinished file of a merge, whose suffix goes on.
         _ if suffix.starts_with(KEY_INDEX_SUFFIX) => return FileType::KeyIndex,
+        _ if suffix == ZONE_MAP_SUFFIX => return FileType::Checkpoint,
         _ if name.ends_with(".checkpoint") => return FileType::Checkpoint,
         _ if name.ends_with("-checkpoint") => return FileType::KafkaText,
         _ => {}

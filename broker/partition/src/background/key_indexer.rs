@@ -1,4 +1,5 @@
 //! The thread that builds the key indexes of all replicas, so that a search by key need not scan.
+//! It also completes their zone maps, which do the same for a search by time.
 //!
 //! Owns the order of the logs; `storage` does the work of a step, and knows which work is due, also
 //! after a restart. Appends and searches never wait for an index: a search scans the records that
@@ -144,7 +145,13 @@ impl Rounds {
             return None;
         }
         let metrics = partition.directory().metrics();
-        match partition.reader().index_keys(partition.high_watermark(), &self.index) {
+        let reader = partition.reader();
+        // Times come first: their work is rare, and the keys of a busy log may never be finished.
+        let step = match reader.index_times(&self.index) {
+            Ok(KeyIndexStep::Idle) => reader.index_keys(partition.high_watermark(), &self.index),
+            step => step,
+        };
+        match step {
             Ok(KeyIndexStep::Idle | KeyIndexStep::Paused) => None,
             Ok(KeyIndexStep::Worked { bytes_read }) => {
                 metrics.key_index_read_bytes.increment(bytes_read);
@@ -156,7 +163,7 @@ impl Rounds {
                 self.retry_at.insert(topic_partition, self.clock.now().plus(retry_after));
                 metrics.key_index_failures.increment(1);
                 let is_new = partition.is_new_fault("indexing", &error);
-                thalweg_runtime::warn_or_debug!(is_new, %partition, %error, ?retry_after, "keys cannot be indexed; searches scan these records");
+                thalweg_runtime::warn_or_debug!(is_new, %partition, %error, ?retry_after, "keys or times cannot be indexed; searches scan these records");
                 // The step may have failed after all of its reads.
                 Some(self.index.run_bytes)
             }

@@ -13,7 +13,7 @@ use std::thread::JoinHandle;
 
 use bytes::Bytes;
 use thalweg_protocol::TimestampMs;
-use thalweg_protocol::batch::{BatchHeader, RecordVisitor};
+use thalweg_protocol::batch::{RecordVisitor, ValidBatch};
 use thalweg_runtime::{Tasks, set_thread_niceness};
 use thalweg_storage::{AppendError, CheckedBatch, Repetition, SequenceError, with_large_scratch};
 use tokio::sync::oneshot;
@@ -68,14 +68,14 @@ impl Decompressor {
         records: &Bytes,
         now: TimestampMs,
         mut visitor: Option<V>,
-    ) -> Result<(BatchHeader, Option<V>), PartitionError> {
+    ) -> Result<(ValidBatch, Option<V>), PartitionError> {
         let target = Arc::clone(partition);
         let records = records.clone();
         let check = move || {
-            let header = with_large_scratch(target.uncompressed_bytes_max(), |scratch| {
+            let valid = with_large_scratch(target.uncompressed_bytes_max(), |scratch| {
                 target.check_visiting(&records, now, scratch, visitor.as_mut())
             })?;
-            Ok((header, visitor))
+            Ok((valid, visitor))
         };
         self.run(partition, check).await
     }

@@ -291,10 +291,10 @@ impl Appending {
             if partition.is_of(MIGRATION_TOPIC) {
                 audit_migration(&self.rights, &records, matches!(check, BriefCheck::Valid(_)));
             }
-            let BriefCheck::Valid(header) = check else {
+            let BriefCheck::Valid(valid) = check else {
                 return Some(Slow { partition, leader_epoch, check: SlowCheck::Validate(records) });
             };
-            let unvalidated = BatchWithSchemas::new(CheckedBatch::new(header, records), schemas);
+            let unvalidated = BatchWithSchemas::new(CheckedBatch::of(valid, records), schemas);
             let validator = &services.validator;
             let batch =
                 match self.validation.admit(validator, &self.rights, &partition, unvalidated) {
@@ -606,6 +606,6 @@ async fn check_slowly(
             services.recompression.run(partition, &records, codec, now, schemas).await?;
         return Ok(BatchWithSchemas::new(batch, schemas));
     }
-    let (header, schemas) = services.decompressor.check(partition, &records, now, schemas).await?;
-    Ok(BatchWithSchemas::new(CheckedBatch::new(header, records), schemas))
+    let (valid, schemas) = services.decompressor.check(partition, &records, now, schemas).await?;
+    Ok(BatchWithSchemas::new(CheckedBatch::of(valid, records), schemas))
 }

@@ -262,7 +262,9 @@ pub(crate) async fn pieces_below(
     };
     let key = search.filter.key.as_deref();
     let isolation = search.isolation;
-    let remote = RemoteSearch { chain, offsets, key, isolation, bytes_max: search.read_bytes_max };
+    let times = search.filter.times;
+    let bytes_max = search.read_bytes_max;
+    let remote = RemoteSearch { chain, offsets, key, times, isolation, bytes_max };
     let pieces = remote.load(require(cache, partition)?.objects()).await;
     pieces.map_err(|error| unavailable(partition, format!("a request to it has failed: {error}")))
 }

@@ -6,7 +6,8 @@
 //!
 //! `aborted.rs` is the format of the third index, that of aborted transactions. Its entries are no
 //! hints. `keys.rs` is the format of the key index, which `search/` builds and uses.
-//! `checksum_list.rs` records which batches belong to the segment.
+//! `checksum_list.rs` records which batches belong to the segment, and `zone_map.rs` which
+//! times its parts have.
 //!
 //! Invariants: the entries in memory continue those in the file; both rise from entry to entry.
 
@@ -19,6 +20,7 @@ mod keys;
 mod offset;
 mod sparse;
 mod time;
+mod zone_map;
 
 pub use aborted::AbortedFile;
 pub use checksum_entry::{ChecksumFormat, ListedBatch};
@@ -30,3 +32,5 @@ pub use keys::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
 pub(crate) use offset::OffsetEntry;
 pub(crate) use sparse::{IndexSearch, Sparse};
 pub(crate) use time::TimeEntry;
+pub use zone_map::ZONE_MAP_SUFFIX;
+pub(crate) use zone_map::{ZoneAnchor, ZoneMap};

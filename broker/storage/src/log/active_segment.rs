@@ -7,8 +7,8 @@
 use std::io;
 use std::sync::Arc;
 
-use thalweg_protocol::TimestampMs;
-use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES, is_keyless};
+use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES, TimestampType, is_keyless, plain_times};
+use thalweg_protocol::{TimeRange, TimestampMs};
 
 use crate::fs::BLOCK_BYTES;
 use crate::index::{ListedBatch, TimeEntry};
@@ -98,6 +98,19 @@ impl ActiveSegment {
         }
     }
 
+    /// Adds the batch at the start of `bytes`, which was written at the current position, to the
+    /// zone map. `given` are the times that its check has found. Without them, a compressed batch
+    /// is left to the indexer.
+    pub(crate) fn record_zone(&self, header: &BatchHeader, bytes: &[u8], given: Option<TimeRange>) {
+        let given =
+            given.filter(|_| header.attributes.timestamp_type() == TimestampType::CreateTime);
+        let stored = || plain_times(header, bytes.get(HEADER_BYTES..header.total_bytes())?);
+        if let Some(times) = given.or_else(stored) {
+            let batch = LocatedBatch { position: self.position, header: *header };
+            self.segment.zones().add(&batch, times);
+        }
+    }
+
     /// The number of bytes that a batch of `bytes` needs after the reserved ones.
     pub(crate) fn unreserved(&self, bytes: u64) -> u64 {
         (self.position + bytes).saturating_sub(self.segment.reserved_end())
@@ -164,6 +177,7 @@ impl ActiveSegment {
         if self.position > 0 {
             self.segment.index_time(self.newest);
             self.segment.flush_indexes();
+            self.segment.save_zones();
         }
         Ok(())
     }

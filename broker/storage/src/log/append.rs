@@ -372,6 +372,7 @@ impl Log {
             let is_control = header.attributes.is_control();
             let marker = is_control.then(|| marker_in(&bytes.slice(position..))).flatten();
             self.active.record_keys(header, &bytes[position..]);
+            self.active.record_zone(header, &bytes[position..], None);
             self.publish(header, marker, appended, now);
             position += header.total_bytes();
         }
@@ -582,6 +583,7 @@ impl Log {
         now: TimestampMs,
     ) -> Appended {
         self.active.record_keys(header, batch.bytes());
+        self.active.record_zone(header, batch.bytes(), batch.times());
         self.publish(header, marker, now, now);
         let is_stamped = self.options.timestamp_type == TimestampType::LogAppendTime;
         Appended {

@@ -1,8 +1,10 @@
 //! A producer's batch that was validated and is ready to append.
 
 use bytes::Bytes;
+use thalweg_protocol::TimeRange;
 use thalweg_protocol::TransactionNumber;
 use thalweg_protocol::batch::BatchHeader;
+use thalweg_protocol::batch::ValidBatch;
 
 use crate::log_dir::WritePriority;
 use crate::producer::{Continuation, ProducerBatch, TransactionMembership, producer_batch};
@@ -18,6 +20,8 @@ pub struct CheckedBatch {
     /// The stored batch that is known to have the same records.
     original: Option<BatchHeader>,
     priority: WritePriority,
+    /// The timestamps of the records, if the check has reported them.
+    times: Option<TimeRange>,
 }
 
 impl CheckedBatch {
@@ -34,7 +38,17 @@ impl CheckedBatch {
             permit: None,
             original: None,
             priority: WritePriority::Ordinary,
+            times: None,
         }
+    }
+
+    /// Like [`Self::new`], with all that the check has found.
+    pub fn of(valid: ValidBatch, bytes: Bytes) -> Self {
+        Self { times: Some(valid.times), ..Self::new(valid.header, bytes) }
+    }
+
+    pub(super) const fn times(&self) -> Option<TimeRange> {
+        self.times
     }
 
     /// The batch, with a priority that lets [`Log::append`](crate::Log::append) store it on a full

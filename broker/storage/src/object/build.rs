@@ -9,8 +9,8 @@ use std::io;
 use std::ops::Range;
 
 use bytes::Bytes;
-use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader};
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader, Scratch};
+use thalweg_protocol::{LeaderEpoch, Offset, TimeRange, TimestampMs, TopicPartition};
 
 use super::keys::ObjectKeys;
 use super::list::ObjectList;
@@ -22,7 +22,7 @@ use crate::error::ReadError;
 use crate::index::KeyRun;
 use crate::producer::PendingMarker;
 use crate::read::LogReader;
-use crate::search::CollectedKeys;
+use crate::search::{CollectedKeys, times_of};
 
 /// The bytes that are read from the log at a time.
 const PIECE_BYTES: usize = 1 << 20;
@@ -224,6 +224,7 @@ struct Body {
     /// `None` if there will be no index.
     keys: Option<CollectedKeys>,
     unmarked: Unmarked,
+    scratch: Scratch,
 }
 
 impl Body {
@@ -236,7 +237,18 @@ impl Body {
         let batch_bytes = range_bytes.min(limits.bytes_max);
         let bytes = Vec::with_capacity(batch_bytes + batch_bytes / 32 + TRAILER_BYTES_USUAL);
         let unmarked = Unmarked::after(request.pending_markers);
-        Self { limits, bytes, blocks: Vec::new(), next, base: next, last: None, keys, unmarked }
+        let scratch = Scratch::new();
+        Self {
+            limits,
+            bytes,
+            blocks: Vec::new(),
+            next,
+            base: next,
+            last: None,
+            keys,
+            unmarked,
+            scratch,
+        }
     }
 
     /// Begins the object with a block without records, if its first offset is below `start`.
@@ -247,6 +259,7 @@ impl Body {
                 offsets: self.next..start,
                 range: 0..self.bytes.len() as u64,
                 largest_timestamp: TimestampMs::NONE,
+                times: TimeRange::ALL,
                 crc: 0,
             });
             self.next = start;
@@ -269,16 +282,19 @@ impl Body {
         self.bytes.extend_from_slice(batch.bytes());
         let end = self.bytes.len() as u64;
         self.unmarked.add(&header);
+        let times = times_of(batch, &mut self.scratch).unwrap_or(TimeRange::ALL);
         match self.blocks.last_mut().filter(|block| !block.is_lost()) {
             Some(block) if end - block.range.start <= self.limits.block_bytes as u64 => {
                 block.offsets.end = header.next_offset();
                 block.range.end = end;
                 block.largest_timestamp = block.largest_timestamp.max(header.max_timestamp);
+                block.times = block.times.hull(times);
             }
             _ => self.blocks.push(BlockEntry {
                 offsets: self.next..header.next_offset(),
                 range: position..end,
                 largest_timestamp: header.max_timestamp,
+                times,
                 crc: 0,
             }),
         }

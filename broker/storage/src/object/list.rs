@@ -10,7 +10,7 @@
 //! other 255 entries. So three trailers reach 16 million objects.
 
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
-use thalweg_protocol::{Offset, TimestampMs};
+use thalweg_protocol::{Offset, TimeRange, TimestampMs};
 
 use super::reference::{ObjectRef, signed};
 
@@ -25,6 +25,8 @@ pub struct ListEntry {
     pub objects: u64,
     pub batch_bytes: u64,
     pub largest_timestamp: TimestampMs,
+    /// The times of the records; all times if they are unknown.
+    pub times: TimeRange,
     pub last: ObjectRef,
 }
 
@@ -37,6 +39,7 @@ impl ListEntry {
             objects: 1,
             batch_bytes,
             largest_timestamp,
+            times: TimeRange::ALL,
             last: object,
         }
     }
@@ -50,6 +53,7 @@ impl ListEntry {
             objects: self.objects.saturating_add(next.objects),
             batch_bytes: self.batch_bytes.saturating_add(next.batch_bytes),
             largest_timestamp: self.largest_timestamp.max(next.largest_timestamp),
+            times: self.times.hull(next.times),
             last: next.last,
             ..self
         }
@@ -78,6 +82,7 @@ impl ListEntry {
             objects: reader.u64("objects of an entry")?,
             batch_bytes: reader.u64("size of an entry")?,
             largest_timestamp: signed(reader, "largest timestamp of an entry")?,
+            times: TimeRange::ALL,
             last,
         })
     }
@@ -105,9 +110,17 @@ impl ObjectList {
 
     /// The list with one more object, which begins at the end of the list.
     #[must_use]
-    pub fn with(mut self, object: ObjectRef) -> Self {
-        assert!(self.end().is_none_or(|end| end == object.name.first), "objects leave no gap");
-        self.entries.push(ListEntry::single(object));
+    pub fn with(self, object: ObjectRef) -> Self {
+        self.with_entry(ListEntry::single(object))
+    }
+
+    pub(super) fn times_mut(&mut self) -> impl Iterator<Item = &mut TimeRange> {
+        self.entries.iter_mut().map(|entry| &mut entry.times)
+    }
+
+    pub(super) fn with_entry(mut self, single: ListEntry) -> Self {
+        assert!(self.end().is_none_or(|end| end == single.first), "objects leave no gap");
+        self.entries.push(single);
         let mut level = 0;
         while let Some(start) = self.entries.len().checked_sub(COLLAPSED_ENTRIES)
             && self.entries.iter().skip(start).all(|entry| entry.level == level)

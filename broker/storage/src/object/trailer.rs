@@ -10,7 +10,9 @@ use std::ops::Range;
 use bytes::Bytes;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
-use thalweg_protocol::{Offset, PartitionIndex, ProducerId, TimestampMs, TopicId, TopicPartition};
+use thalweg_protocol::{
+    Offset, PartitionIndex, ProducerId, TimeRange, TimestampMs, TopicId, TopicPartition,
+};
 
 use super::keys::ObjectKeys;
 use super::list::{ListEntry, ObjectList};
@@ -32,6 +34,7 @@ const BLOCKS: u16 = 2;
 const ABORTS: u16 = 3;
 const LIST: u16 = 4;
 const KEYS: u16 = 5;
+const TIMES: u16 = 6;
 
 /// Whole batches that are loaded and verified together.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +43,8 @@ pub struct BlockEntry {
     /// The bytes of the object that the block occupies.
     pub range: Range<u64>,
     pub largest_timestamp: TimestampMs,
+    /// The times of the records; all times if they are unknown.
+    pub times: TimeRange,
     /// The checksum of a batch leaves out its offset and epoch; this CRC-32C covers them.
     pub(super) crc: u32,
 }
@@ -73,12 +78,18 @@ pub struct Trailer {
 impl Trailer {
     /// The earlier objects, followed by this object as an entry of its own.
     pub fn entries(&self) -> impl DoubleEndedIterator<Item = ListEntry> {
-        self.earlier.entries().iter().copied().chain([ListEntry::single(self.object)])
+        self.earlier.entries().iter().copied().chain([self.own_entry()])
+    }
+
+    fn own_entry(&self) -> ListEntry {
+        let times = self.blocks.iter().map(|block| block.times).reduce(TimeRange::hull);
+        // The records of a lost range may have had any time.
+        ListEntry { times: times.unwrap_or(TimeRange::ALL), ..ListEntry::single(self.object) }
     }
 
     /// The list that the next object gets.
     pub fn list(&self) -> ObjectList {
-        self.earlier.clone().with(self.object)
+        self.earlier.clone().with_entry(self.own_entry())
     }
 
     /// The blocks from the block with `offset` on.
@@ -149,6 +160,13 @@ impl Trailer {
                 writer.put(&keys.run.encode_header());
             });
         }
+        section(TIMES, &|writer| {
+            let of_blocks = self.blocks.iter().map(|block| block.times);
+            for times in of_blocks.chain(self.earlier.entries().iter().map(|entry| entry.times)) {
+                writer.put(&times.start.get().to_be_bytes());
+                writer.put(&times.end.get().to_be_bytes());
+            }
+        });
         trailer.u32(self.object.trailer_bytes);
         trailer.u16(VERSION);
         trailer.put(&TAG);
@@ -171,7 +189,7 @@ impl Trailer {
                 reader.text("topic")?,
             ))
         })?;
-        let blocks = sections.required(BLOCKS, |reader| decode_blocks(reader, &object))?;
+        let mut blocks = sections.required(BLOCKS, |reader| decode_blocks(reader, &object))?;
         let (aborts, unknown_outcomes) = sections.required(ABORTS, |reader| {
             let aborts = decode_spans(reader, |producer, first_offset, marker_offset| Abort {
                 producer,
@@ -183,7 +201,15 @@ impl Trailer {
                 decode_spans(reader, |producer, from, end| UnknownOutcome { producer, from, end })?,
             ))
         })?;
-        let earlier = sections.required(LIST, ObjectList::decode)?;
+        let mut earlier = sections.required(LIST, ObjectList::decode)?;
+        sections.optional(TIMES, |reader| {
+            let of_blocks = blocks.iter_mut().map(|block| &mut block.times);
+            for times in of_blocks.chain(earlier.times_mut()) {
+                times.start = signed(reader, "start of the times")?;
+                times.end = signed(reader, "end of the times")?;
+            }
+            Ok(())
+        })?;
         let keys = sections.optional(KEYS, |reader| {
             Ok((reader.u64("position of the keys")?, reader.take(RUN_HEADER_BYTES, "run")?))
         })?;
@@ -294,6 +320,7 @@ fn decode_blocks(reader: &mut Reader, object: &ObjectRef) -> Result<Vec<BlockEnt
             offsets: first..object.name.end,
             range: position..object.batch_bytes,
             largest_timestamp: signed(reader, "largest timestamp")?,
+            times: TimeRange::ALL,
             crc: reader.u32("checksum")?,
         });
     }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{Batch, BatchError, HEADER_BYTES, Scratch, UNCOMPRESSED_BYTES_MAX};
 
-use super::large_batches::{LARGE_SCRATCH_BYTES, with_large_scratch};
+use super::large_batches::{LARGE_SCRATCH_BYTES, OWN_SCRATCH_BYTES_MAX, with_large_scratch};
 use super::target::SearchedSegment;
 use crate::fs::{File, Resident};
 use crate::index::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
@@ -25,9 +25,6 @@ const UNCOMPRESSED_FACTOR_MAX: u64 = 8;
 
 /// A run ends after the batch with which it reaches this number of entries.
 const ENTRIES_MAX: usize = 1 << 20;
-
-/// A batch whose records are larger needs the [shared buffer](with_large_scratch).
-const OWN_SCRATCH_BYTES_MAX: usize = 1 << 20;
 
 /// The keys of consecutive batches.
 #[derive(Default)]

@@ -18,6 +18,7 @@ use super::collect::append_run;
 use super::index_file::{IndexFile, path_of};
 use super::merge::merge_runs;
 use super::target::SearchedSegment;
+use super::zones;
 use crate::error::ReadError;
 use crate::fs::is_full;
 use crate::index::KEY_INDEX_SUFFIX;
@@ -104,6 +105,23 @@ impl LogReader {
         }
     }
 
+    /// Like [`Self::index_keys`], for the [zone maps](crate::index::zone_map).
+    pub fn index_times(&self, options: &KeyIndexOptions) -> Result<KeyIndexStep, ReadError> {
+        let view = LogView::of(self, self.log_end());
+        let due = view.targets().find(|target| zones::is_due(target, options.segment_bytes_min));
+        let Some(target) = due else { return Ok(KeyIndexStep::Idle) };
+        if self.dir().refusal().is_some() {
+            return Ok(KeyIndexStep::Paused);
+        }
+        match zones::step(&target, options.run_bytes) {
+            Ok(bytes_read) => Ok(KeyIndexStep::Worked { bytes_read }),
+            Err(_) if !target.is_in_log() => Ok(KeyIndexStep::Worked { bytes_read: 0 }),
+            Err(error) => {
+                Err(ReadError::io("index the times of", &target.segment.log_path(), error))
+            }
+        }
+    }
+
     /// The bytes that wait for a step. A segment whose index was not examined yet counts as a
     /// whole. Never blocks on the disk.
     pub fn unindexed_bytes(&self, high_watermark: Offset, options: &KeyIndexOptions) -> u64 {
@@ -137,13 +155,16 @@ impl<'a> LogView<'a> {
         &self,
         options: &KeyIndexOptions,
     ) -> impl Iterator<Item = (Work, SearchedSegment<'_>)> {
-        self.segments.as_slice().iter().enumerate().rev().filter_map(move |(index, segment)| {
+        self.targets().filter_map(move |target| Some((due_work(&target, options)?, target)))
+    }
+
+    /// All segments, newest first.
+    fn targets(&self) -> impl Iterator<Item = SearchedSegment<'_>> {
+        self.segments.as_slice().iter().enumerate().rev().map(move |(index, segment)| {
             let end_offset = self.segments.end_of(index, self.log_end);
             let is_closed = self.segments.get(index + 1).is_some();
             let stable_end = self.stable_end.min(end_offset);
-            let target =
-                SearchedSegment { reader: self.reader, segment, end_offset, stable_end, is_closed };
-            Some((due_work(&target, options)?, target))
+            SearchedSegment { reader: self.reader, segment, end_offset, stable_end, is_closed }
         })
     }
 }

@@ -13,6 +13,9 @@ use thalweg_safeguards::MutexExt;
 /// replace it, and both would take memory for a while.
 pub const LARGE_SCRATCH_BYTES: usize = 32 << 20;
 
+/// A batch whose records are larger needs the [shared buffer](with_large_scratch).
+pub(super) const OWN_SCRATCH_BYTES_MAX: usize = 1 << 20;
+
 static SHARED: LazyLock<SharedScratch> = LazyLock::new(SharedScratch::default);
 
 /// Runs `work` on one batch, with a buffer of at least `bytes`. Blocks while another thread has the

@@ -19,6 +19,9 @@
 //!
 //! `searcher.rs` searches, and `index_file.rs` looks up keys. `indexer.rs` chooses the next step of
 //! indexing, which `collect.rs` and `merge.rs` carry out. `index/keys.rs` has the format.
+//!
+//! In the same way, a search for a range of time skips the zones that a segment's [zone
+//! map](crate::index::zone_map) rules out. `zones.rs` completes these maps.
 
 mod collect;
 mod index_file;
@@ -29,9 +32,11 @@ mod request;
 mod searcher;
 mod target;
 mod verify;
+mod zones;
 
 pub(crate) use collect::CollectedKeys;
 pub use indexer::{KeyIndexOptions, KeyIndexStep};
 pub use large_batches::{LARGE_SCRATCH_BYTES, with_large_scratch};
 pub use request::{RemotePiece, SearchRequest, SearchResult};
 pub use verify::{RunVerdict, verify_key_run};
+pub(crate) use zones::times_of;

@@ -14,7 +14,7 @@ use crate::segment::BadRange;
 #[derive(Clone, Debug)]
 pub enum RemotePiece {
     Batches(Offset, Read),
-    /// The key index has ruled out a match.
+    /// The key index or the times have ruled out a match.
     Skipped(Offset),
     Damaged(Offset),
 }
@@ -76,6 +76,6 @@ pub struct SearchResult {
     pub damaged: Vec<BadRange>,
     /// Bytes of segments and key indexes.
     pub bytes_read: u64,
-    /// The number of offsets that were not read thanks to the key index.
+    /// The number of offsets that were not read thanks to the key index and the zone maps.
     pub skipped_offsets: u64,
 }

@@ -6,10 +6,10 @@
 
 use std::collections::VecDeque;
 
-use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{
     AbortFilter, Batch, BatchError, BatchReader, Scratch, UNCOMPRESSED_BYTES_MAX,
 };
+use thalweg_protocol::{Offset, TimeRange};
 
 use super::index_file::IndexFile;
 use super::request::{RemotePiece, SearchRequest, SearchResult};
@@ -98,7 +98,7 @@ impl Searcher<'_> {
             let segments = self.reader.shared.segments.load_full();
             let place = segments.place_of(self.result.resume.plus(-1));
             match place.and_then(|place| segments.get(place)) {
-                Some(segment) => self.search_segment(segment, floor.max(segment.base_offset()))?,
+                Some(segment) => self.search_zones(segment, floor.max(segment.base_offset()))?,
                 None => self.scan(floor)?,
             }
         }
@@ -138,6 +138,23 @@ impl Searcher<'_> {
         let has_read_enough = bytes_read >= self.request.read_bytes_max && resume < offsets.end;
         let floor = lowest.max(self.reader.local_start());
         (floor < resume && !has_read_enough && !self.is_stopped).then_some(floor)
+    }
+
+    /// Passes the zones whose times rule out a match, and searches the next zones that may have
+    /// one.
+    fn search_zones(&mut self, segment: &Segment, lowest: Offset) -> Result<(), ReadError> {
+        let times = self.request.filter.times;
+        if times == TimeRange::ALL {
+            return self.search_segment(segment, lowest);
+        }
+        segment.load_zones();
+        let candidates = segment.zones().newest_candidates(lowest..self.result.resume, times);
+        if candidates.end < self.result.resume {
+            self.skip_to(candidates.end);
+            self.advance(candidates.end);
+            return Ok(());
+        }
+        self.search_segment(segment, candidates.start)
     }
 
     fn search_segment(&mut self, segment: &Segment, lowest: Offset) -> Result<(), ReadError> {
@@ -310,7 +327,7 @@ impl Searcher<'_> {
         Ok(from)
     }
 
-    /// Passes the offsets down to `to`, for which the index has ruled out a match.
+    /// Passes the offsets down to `to`, for which an index has ruled out a match.
     fn skip_to(&mut self, to: Offset) {
         let to = to.min(self.result.resume);
         self.result.skipped_offsets += self.result.resume.since(to).unsigned_abs();

@@ -1,15 +1,17 @@
 //! The indexes of one segment: adding entries, searching them, and their files.
 
 use std::io;
+use std::path::PathBuf;
 
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::segment::Segment;
 use super::walk::{LocatedBatch, Walk, WalkStep};
+use super::zones::matches_segment;
 use crate::fs::File;
 use crate::index::{
     AbortedFile, ChecksumReader, IndexFile, IndexReader, IndexSearch, ListedBatch, OffsetEntry,
-    TimeEntry, search,
+    TimeEntry, ZONE_MAP_SUFFIX, ZoneMap, search,
 };
 use crate::state::checkpoint::aside;
 use crate::state::{FileKind, FileName, FileTag};
@@ -105,6 +107,31 @@ impl Segment {
     pub(crate) fn flush_indexes(&self) {
         self.offsets_mut().flush(&self.offset_file());
         self.times_mut().flush(&self.time_file());
+    }
+
+    /// Takes the zone map from its file at the first call, if the file matches the segment.
+    pub(crate) fn load_zones(&self) {
+        self.zones().load(|| {
+            let bytes = self.fs().read_small(&self.zones_path(), ZoneMap::FILE_BYTES_MAX).ok()?;
+            let map = ZoneMap::decode(&bytes, self.base_offset)?;
+            let file = self.file_to_read().ok()?;
+            (map.end() <= self.visible() && matches_segment(&map, &*file)).then_some(map)
+        });
+    }
+
+    /// Only for the writer of the log: no other segment can take the name meanwhile.
+    pub(crate) fn save_zones(&self) {
+        self.zones().save(self.base_offset, |bytes| {
+            let path = self.zones_path();
+            if self.fs().exists(&path) {
+                self.fs().remove(&path)?;
+            }
+            self.fs().create(&path)?.write_at(0, &[bytes])
+        });
+    }
+
+    fn zones_path(&self) -> PathBuf {
+        self.log_path().with_extension(ZONE_MAP_SUFFIX.trim_start_matches('.'))
     }
 
     /// If this fails, the next start deletes the files.

@@ -23,6 +23,7 @@ mod segment;
 mod tombstones;
 mod verified;
 mod walk;
+mod zones;
 
 // `extent.rs` takes its locks and atomics from `super`, so that a test can compile the same text
 // over loom.

@@ -32,6 +32,7 @@ use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
 use super::tombstones::Tombstones;
 use super::verified::VerifiedRanges;
+use super::zones::Zones;
 use crate::fs::{File, FileSystem, Map, Salvaging, Syncs, is_full, would_block};
 use crate::index::{ChecksumFormat, ChecksumList, OffsetEntry, Sparse, TimeEntry};
 use crate::open_files::FileSlot;
@@ -69,6 +70,7 @@ pub(crate) struct Segment {
     checksums: ChecksumList,
     aborted: AbortedSlot,
     key_progress: KeyProgressSlot,
+    zones: Zones,
     tombstones: RwLock<Tombstones>,
     bad: Quarantine,
     /// True if the time index is complete: each entry has the largest timestamp up to its batch,
@@ -163,6 +165,7 @@ impl Segment {
             offsets: RwLock::new(Sparse::new()),
             times: RwLock::new(Sparse::new()),
             key_progress: KeyProgressSlot::default(),
+            zones: Zones::default(),
             tombstones: RwLock::new(Tombstones::Unknown),
             bad: Quarantine::default(),
             has_complete_times: AtomicBool::new(true),
@@ -494,6 +497,10 @@ impl Segment {
 
     pub(crate) const fn key_progress(&self) -> &KeyProgressSlot {
         &self.key_progress
+    }
+
+    pub(crate) const fn zones(&self) -> &Zones {
+        &self.zones
     }
 
     pub(crate) fn tombstones(&self) -> Tombstones {

@@ -20,3 +20,4 @@ mod model;
 mod runs;
 mod shortages;
 mod transactions;
+mod zone_map;

@@ -3,11 +3,12 @@
 //! A `Chain` names a partition's last object, through which all others are found. A
 //! [hole](thalweg_storage::object::ObjectRef::hole) stands for offsets without an intact object.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
-use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimeRange, TimestampMs, TopicPartition};
 use thalweg_safeguards::invariants::Violation;
 use thalweg_storage::object::{
     Block, BlockEntry, BlockRead, BuiltObject, ObjectList, ObjectName, ObjectRef, Trailer,
@@ -452,6 +453,16 @@ impl Objects {
         block_at: impl Fn(Offset) -> F,
     ) -> Result<Option<TimedOffset>, ReadError> {
         times::first_at(&self.loader, chain, time, consumer, block_at).await
+    }
+
+    /// See [`times::candidates_end`].
+    pub(super) async fn candidates_end(
+        &self,
+        chain: &Chain,
+        offsets: &Range<Offset>,
+        times: TimeRange,
+    ) -> Result<Offset, RemoteError> {
+        times::candidates_end(&self.loader, chain, offsets, times).await
     }
 
     pub(crate) async fn max_timestamp<F: Future<Output = Result<Arc<Block>, ReadError>>>(

@@ -1,8 +1,8 @@
 //! Loads the records for one step of a search, which moves from newer offsets to older ones.
 //!
-//! First plans a `Step` for each block of the next objects: skip it if the object's key index rules
-//! out a match, or else load it. Then loads as many blocks as the limits allow. The caller matches
-//! the records.
+//! First plans a `Step` for each block of the next objects: skip it if its times or the object's
+//! key index rule out a match, or else load it. Then loads as many blocks as the limits allow. The
+//! caller matches the records.
 //!
 //! Does not use the cache of blocks: a search reads each block once, and against the direction of
 //! the read-ahead.
@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
-use thalweg_protocol::{Isolation, Offset};
+use thalweg_protocol::{Isolation, Offset, TimeRange};
 use thalweg_storage::object::{Block, BlockEntry, BlockRead, Trailer};
 use thalweg_storage::{ReadError, RemotePiece};
 
@@ -33,6 +33,8 @@ pub struct RemoteSearch<'a> {
     pub offsets: Range<Offset>,
     /// The key that all matches have.
     pub key: Option<&'a [u8]>,
+    /// The range in which the timestamps of all matches lie.
+    pub times: TimeRange,
     pub isolation: Isolation,
     /// The first block may exceed it.
     pub bytes_max: u64,
@@ -46,6 +48,14 @@ enum Step {
 impl RemoteSearch<'_> {
     /// The pieces from the end of the offsets down, without a gap; at least one.
     pub async fn load(&self, objects: &Objects) -> Result<Vec<RemotePiece>, StoreError> {
+        if self.times != TimeRange::ALL {
+            match objects.candidates_end(&self.chain, &self.offsets, self.times).await {
+                Ok(end) if end < self.offsets.end => return Ok(vec![RemotePiece::Skipped(end)]),
+                Err(RemoteError::Store(error)) => return Err(error),
+                // The plan reports damage.
+                _ => {}
+            }
+        }
         let offsets = self.one_offset_of_each_object(objects).await?;
         let steps = try_join_all(offsets.into_iter().map(|it| self.plan(objects, it))).await?;
         let mut blocks = 0;
@@ -97,11 +107,15 @@ impl RemoteSearch<'_> {
         };
         // The first batch may begin below the object.
         let first = trailer.object.name.first;
-        let step = |entry: &BlockEntry| match &candidates {
-            Some(bases) if !bases.iter().any(|base| entry.offsets.contains(base.max(&first))) => {
+        let step = |entry: &BlockEntry| {
+            let is_in_block = |base: &Offset| entry.offsets.contains(base.max(&first));
+            let may_have_key =
+                candidates.as_ref().is_none_or(|bases| bases.iter().any(is_in_block));
+            if may_have_key && entry.times.overlaps(self.times) {
+                Step::Load(Arc::clone(&trailer), entry.clone())
+            } else {
                 Step::Known(RemotePiece::Skipped(entry.offsets.start))
             }
-            _ => Step::Load(Arc::clone(&trailer), entry.clone()),
         };
         let blocks = trailer.blocks_from(self.offsets.start).iter().rev();
         Ok(blocks.filter(|entry| entry.offsets.start <= last).map(step).collect())

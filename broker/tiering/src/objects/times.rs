@@ -8,9 +8,10 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
-use thalweg_protocol::{Isolation, Offset, TimestampMs};
+use thalweg_protocol::{Isolation, Offset, TimeRange, TimestampMs};
 use thalweg_storage::object::{Block, BlockEntry, ListEntry};
 use thalweg_storage::{ReadError, TimedOffset};
 
@@ -41,6 +42,29 @@ pub(super) async fn first_at<F: Future<Output = Result<Arc<Block>, ReadError>>>(
         }
     }
     Ok(None)
+}
+
+/// The offset below which the next of `offsets` lies that may have a record within `times`, going
+/// down from their end. Loads only lists.
+pub(super) async fn candidates_end(
+    loader: &Loader,
+    chain: &Chain,
+    offsets: &Range<Offset>,
+    times: TimeRange,
+) -> Result<Offset, RemoteError> {
+    let walk = Walk::new(loader, chain, offsets.start);
+    // The newest entry is the last.
+    let mut entries = walk.ahead.clone();
+    while let Some(entry) = entries.pop() {
+        if entry.first >= offsets.end || !entry.times.overlaps(times) {
+            continue;
+        }
+        if entry.level == 0 {
+            return Ok(entry.end().min(offsets.end));
+        }
+        entries.extend(walk.expand(&entry).await?);
+    }
+    Ok(offsets.start)
 }
 
 /// A range of offsets that may have the largest timestamp.

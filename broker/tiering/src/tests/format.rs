@@ -4,7 +4,7 @@ use std::fs;
 
 use bytes::Bytes;
 use thalweg_harness::golden;
-use thalweg_protocol::Offset;
+use thalweg_protocol::{Offset, TimeRange};
 use thalweg_storage::object::{FOOTER_BYTES, ObjectName, Trailer};
 
 use super::fixture::{Fixture, now};
@@ -21,7 +21,7 @@ fn sample() -> Fixture {
 
 #[test]
 fn objects_match_the_golden_files() {
-    let folder = golden::folder("broker/storage/tests/golden/object");
+    let folder = golden::folder("broker/storage/tests/golden/object_with_times");
     for built in sample().built {
         let name = built.object.name.to_string();
         let path = folder.join(format!("{name}.object"));
@@ -36,6 +36,23 @@ fn objects_match_the_golden_files() {
         assert!(trailer.len() > FOOTER_BYTES);
         assert_eq!(ObjectName::parse(&name), Some(built.object.name));
         assert_eq!(ObjectName::parse(&name[1..]), None);
+    }
+}
+
+/// Releases up to 0.6.0 have written no times.
+#[test]
+fn objects_without_times_may_have_any() {
+    let folder = golden::folder("broker/storage/tests/golden/object");
+    for built in sample().built {
+        let bytes =
+            Bytes::from(fs::read(folder.join(format!("{}.object", built.object.name))).unwrap());
+        let trailer = bytes.slice(bytes.len() - Trailer::length(&bytes).unwrap() as usize..);
+        let body_bytes = bytes.len() - trailer.len();
+        assert_eq!(bytes[..body_bytes], built.bytes[..body_bytes]);
+        let trailer = Trailer::decode(&trailer).unwrap();
+        assert_eq!(trailer.entries().count(), built.list.entries().len());
+        assert!(trailer.entries().all(|entry| entry.times == TimeRange::ALL));
+        assert!(trailer.blocks.iter().all(|block| block.times == TimeRange::ALL));
     }
 }
 

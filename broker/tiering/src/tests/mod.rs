@@ -6,3 +6,4 @@ mod fixture;
 mod format;
 mod objects;
 mod stores;
+mod times;

@@ -13,7 +13,7 @@ use thalweg_progress::time_of_delivery;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::batch::{
     BatchError, BatchHeader, BatchLimits, BriefCheck, DelayLimit, RecordVisitor, Scratch,
-    check_briefly_visiting, check_visiting,
+    ValidBatch, check_briefly_visiting, check_visiting,
 };
 use thalweg_protocol::{
     ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerPair, TimestampMs, TransactionNumber,
@@ -128,7 +128,7 @@ impl Partition {
         now: TimestampMs,
         scratch: &mut Scratch,
     ) -> Result<BatchHeader, PartitionError> {
-        self.check_visiting(records, now, scratch, None::<&mut ()>)
+        self.check_visiting(records, now, scratch, None::<&mut ()>).map(|valid| valid.header)
     }
 
     pub(crate) fn check_visiting(
@@ -137,7 +137,7 @@ impl Partition {
         now: TimestampMs,
         scratch: &mut Scratch,
         visitor: Option<&mut impl RecordVisitor>,
-    ) -> Result<BatchHeader, PartitionError> {
+    ) -> Result<ValidBatch, PartitionError> {
         check_visiting(records, &self.limits(now), scratch, visitor)
             .map_err(|error| self.refused(records, error))
     }

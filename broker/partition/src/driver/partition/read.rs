@@ -602,7 +602,16 @@ impl Partition {
         {
             return Err(PartitionError::Repairing { name: self.to_string(), offset });
         }
-        Ok(found.map_or(TimestampOffset::NOTHING, TimestampOffset::from))
+        let found = found.map_or(TimestampOffset::NOTHING, TimestampOffset::from);
+        // With rising times, the wanted record is lost in a damaged range that ends at the result.
+        // A reader must meet that damage, and not begin behind it in silence.
+        let mut before = self.damage().into_iter().filter(|range| range.next_good == skipped_end);
+        Ok(match (query, before.next()) {
+            (OffsetQuery::RecordAtOrAfter(_), Some(range)) if self.log_start() < skipped_end => {
+                TimestampOffset { offset: range.from.max(self.log_start()), ..found }
+            }
+            _ => found,
+        })
     }
 
     fn epoch_at(&self, offset: Offset) -> LeaderEpoch {
