@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::{Isolation, PartitionIndex, TopicName};
+use thalweg_protocol::{Isolation, PartitionIndex, TimeRange, TopicName};
 
 use super::group_event::GroupEvent;
 use super::handle::Consumer;
 use super::options::{Assigned, ConsumerOptions, OnCorrupt, OnOutOfRange};
-use super::range::{PartitionRange, RangeLookup};
+use super::range::{PartitionRange, RangeLookup, await_transactions};
 use super::start_at::StartAt;
 use crate::client::Client;
 use crate::error::{AdminError, ConfigError, ConsumeError};
@@ -47,6 +47,9 @@ impl Client {
     /// Resolves two positions to the offsets of each partition. Each range also names the requested
     /// offsets that cannot be read; [`ConsumerBuilder::ranges`] reads the others.
     ///
+    /// A range of time has every record whose timestamp lies in it, wherever that is in the log. An
+    /// end at a time needs the right to read the topic.
+    ///
     /// ```no_run
     /// # async fn example(client: thalweg_client::Client)
     /// #     -> Result<(), Box<dyn std::error::Error>> {
@@ -76,6 +79,17 @@ impl Client {
         let lookup = RangeLookup { router: self.router(), topic, isolation };
         lookup.resolve(partitions, from, until).await
     }
+
+    /// Waits up to `wait_max` for the open transactions that [hold back](PartitionRange::held_back)
+    /// offsets of these ranges, and adds the released offsets to them. The ranges do not grow by
+    /// records that arrive meanwhile.
+    pub async fn await_transactions(
+        &self,
+        ranges: &mut [PartitionRange],
+        wait_max: Duration,
+    ) -> Result<(), AdminError> {
+        await_transactions(self.router(), ranges, wait_max).await
+    }
 }
 
 impl ConsumerBuilder {
@@ -98,13 +112,14 @@ impl ConsumerBuilder {
         self
     }
 
-    /// Reads the offsets of these ranges. Use the isolation with which they were resolved.
+    /// Reads the records of these ranges. Use the isolation with which they were resolved.
     pub fn ranges<'a>(mut self, ranges: impl IntoIterator<Item = &'a PartitionRange>) -> Self {
         self.options.assigned.extend(ranges.into_iter().map(|range| Assigned {
             topic: range.topic.clone(),
             partition: Some(range.partition),
             start: range.origin,
             offsets: Some(range.offsets.clone()),
+            times: range.times,
         }));
         self
     }
@@ -112,7 +127,14 @@ impl ConsumerBuilder {
     fn add(&mut self, topic: &str, partition: Option<PartitionIndex>, start: StartAt) {
         match TopicName::new(topic) {
             Ok(topic) => {
-                self.options.assigned.push(Assigned { topic, partition, start, offsets: None });
+                let times = TimeRange::ALL;
+                self.options.assigned.push(Assigned {
+                    topic,
+                    partition,
+                    start,
+                    offsets: None,
+                    times,
+                });
             }
             Err(error) => self.mistaken(error.into()),
         }
@@ -202,13 +224,19 @@ impl ConsumerBuilder {
 
     /// Ends the stream at the log ends as of [`Self::build`]. In a group, it ends when all assigned
     /// partitions have reached the log ends as of their assignment.
+    ///
+    /// Without a group, a start at a time then leaves out all older records, also those that were
+    /// written late.
     pub const fn stop_at_end(mut self) -> Self {
         self.options.stop_at_end = true;
         self
     }
 
-    /// Like [`Self::stop_at_end`], but ends each partition before `place` if its log is longer. A
-    /// time stands for the first record with this timestamp or a later one.
+    /// Like [`Self::stop_at_end`], but ends each partition before `place` if its log is longer.
+    ///
+    /// With a time, the consumer returns every older record, wherever that is in the log, and no
+    /// other. In a group it also returns the newer records between them, because its commits would
+    /// skip those.
     ///
     /// ```no_run
     /// # async fn example(client: thalweg_client::Client)

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use thalweg_protocol::batch::{Batch, Headers, RecordIter, RecordRef, Records, Scratch};
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicName};
+use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimeRange, TimestampMs, TopicName};
 
 use crate::error::ConsumeError;
 
@@ -40,6 +40,8 @@ pub struct ConsumedBatch {
     pub(crate) from: Offset,
     /// Records from this offset on are beyond the requested end.
     pub(crate) below: Offset,
+    /// Records of other times were not requested.
+    pub(crate) times: TimeRange,
     pub(crate) uncompressed_bytes_max: usize,
 }
 
@@ -113,6 +115,7 @@ impl<'a> Iterator for BatchRecordIter<'a> {
             match self.records.next()? {
                 Ok(record) if record.offset < self.batch.from => {}
                 Ok(record) if record.offset >= self.batch.below => return None,
+                Ok(record) if !self.batch.times.contains(record.timestamp) => {}
                 Ok(record) => return Some(Ok(record)),
                 Err(error) => return Some(Err(self.batch.corrupt(&error.to_string()))),
             }

@@ -25,7 +25,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use thalweg_protocol::batch::{BatchError, BatchHeader, HEADER_BYTES};
 use thalweg_protocol::{
-    AbortedTransaction, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName,
+    AbortedTransaction, LeaderEpoch, Offset, PartitionIndex, TimeRange, TopicId, TopicName,
 };
 
 pub(crate) use assignment::PartitionStart;
@@ -70,6 +70,8 @@ pub(crate) struct PartitionState {
     pub(crate) origin: Option<StartAt>,
     /// Reading ends before this offset.
     pub(crate) stop: Option<Offset>,
+    /// Records of other times are not returned.
+    pub(crate) times: TimeRange,
     /// The generation of the fetch, or of the lookup of the start offset, that is in flight.
     pub(crate) in_flight: Option<u64>,
     /// The prefetch of the data after the response that is arriving.
@@ -112,6 +114,7 @@ impl PartitionState {
             last_epoch: LeaderEpoch::UNCHECKED,
             origin,
             stop: None,
+            times: TimeRange::ALL,
             in_flight: None,
             prefetch: None,
             source: FetchSource::Leader,

@@ -13,7 +13,9 @@ use std::task::{Context, Poll};
 use futures_core::Stream;
 use futures_util::future::BoxFuture;
 use thalweg_protocol::batch::{AbortFilter, Batch, BatchReader, OwnedRecords, Scratch};
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
+use thalweg_protocol::{
+    LeaderEpoch, Offset, PartitionIndex, TimeRange, TopicId, TopicName, TopicPartition,
+};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub(crate) use transaction::{CommitOutcome, Positions};
@@ -84,6 +86,7 @@ struct PartitionCursor {
     partition: PartitionIndex,
     position: Offset,
     stop: Offset,
+    times: TimeRange,
     progress: Arc<ConsumerProgress>,
 }
 

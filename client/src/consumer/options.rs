@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use thalweg_protocol::{Isolation, Offset, PartitionIndex, TopicName};
+use thalweg_protocol::{Isolation, Offset, PartitionIndex, TimeRange, TopicName};
 
 use super::group_options::GroupOptions;
 use super::start_at::StartAt;
@@ -54,6 +54,8 @@ pub(crate) struct Assigned {
     pub(crate) start: StartAt,
     /// The offsets to read, if they are resolved already.
     pub(crate) offsets: Option<Range<Offset>>,
+    /// The times to read, if they are resolved already.
+    pub(crate) times: TimeRange,
 }
 
 /// The options of a consumer.
@@ -147,6 +149,7 @@ mod tests {
             partition: partition.map(PartitionIndex::new),
             start: StartAt::Earliest,
             offsets: None,
+            times: TimeRange::ALL,
         }
     }
 

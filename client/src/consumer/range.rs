@@ -7,22 +7,36 @@
 //!              ^ log start   ^ last     ^ high watermark
 //!                              stable offset
 //! ```
+//!
+//! Timestamps need not rise. So the offsets of a range of time reach from the first record that is
+//! new enough to the last record within that range, and a reader drops the records of other times.
 
 #[cfg(test)]
 mod tests;
 
 use std::ops::Range;
+use std::time::Duration;
 
 use futures_util::future::{BoxFuture, try_join};
+use futures_util::stream::{self, StreamExt, TryStreamExt};
 use thalweg_protocol::native::OffsetQuery;
-use thalweg_protocol::{Isolation, Offset, PartitionIndex, TimestampMs, TopicName};
+use thalweg_protocol::{Isolation, Offset, PartitionIndex, TimeRange, TimestampMs, TopicName};
+use tokio::time::sleep;
 
+use super::range_end::end_of_times;
 use super::start_at::StartAt;
+use crate::clock::now;
 use crate::error::{AdminError, ConfigError};
 use crate::router::{ListedOffset, Router};
 
 /// An end that no log reaches.
 const NO_END: Offset = Offset::new(i64::MAX);
+
+/// The number of concurrent searches for the ends of a time. A broker has few threads for them.
+const END_SEARCHES_MAX: usize = 4;
+
+/// The pause between two looks at open transactions.
+const TRANSACTION_POLL: Duration = Duration::from_millis(50);
 
 /// The requested part of one partition at one moment, from
 /// [`Client::ranges`](crate::Client::ranges).
@@ -37,6 +51,9 @@ pub struct PartitionRange {
     pub log: Range<Offset>,
     /// The requested offsets that can be read.
     pub offsets: Range<Offset>,
+    /// The requested times. Records among `offsets` with other timestamps do not belong to the
+    /// range.
+    pub times: TimeRange,
     /// The timestamp of the first record, if the range starts at a time.
     pub start_timestamp: Option<TimestampMs>,
     /// The position that a consumer looks up again if the log start passes it before the first
@@ -62,7 +79,7 @@ impl PartitionRange {
         not_empty(start..self.requested.end.min(self.log.end))
     }
 
-    /// Replaces the start, as for a reader that continues at its position.
+    /// Replaces the start, as for a reader that continues at its position. The `times` stay.
     pub fn start_at(&mut self, offset: Offset) {
         self.origin = StartAt::Offset(offset);
         self.start_timestamp = None;
@@ -98,6 +115,7 @@ impl PartitionRange {
             partition,
             log,
             offsets,
+            times: TimeRange::ALL,
             start_timestamp: None,
             origin,
             requested,
@@ -110,8 +128,9 @@ impl PartitionRange {
         let is_found = |listed: &&ListedOffset| listed.offset != Offset::NONE;
         let first = first.filter(is_found);
         let end = end.filter(is_found);
+        self.times = TimeRange::new(self.origin.time(), until.time());
         self.start_timestamp = first.map(|record| record.timestamp);
-        let start = match self.origin {
+        let start = match self.origin.for_lookup() {
             // A range that ends before the log start can only mean deleted records.
             StartAt::Earliest if matches!(until, StartAt::Offset(end) if end <= self.log.start) => {
                 Offset::ZERO
@@ -121,10 +140,13 @@ impl PartitionRange {
             StartAt::Offset(offset) => offset.clamp(Offset::ZERO, self.log.end),
             _ => first.map_or(self.readable_end, |record| record.offset),
         };
-        let end = match until {
+        let end = match until.for_lookup() {
             StartAt::Earliest => self.log.start,
             StartAt::Offset(offset) => offset,
-            _ => end.map_or(NO_END, |record| record.offset),
+            StartAt::Latest | StartAt::Committed => NO_END,
+            StartAt::Time(_) | StartAt::Ago(_) => {
+                end.map_or(self.readable_end, |record| record.offset)
+            }
         };
         self.request(start..end);
     }
@@ -138,6 +160,32 @@ impl PartitionRange {
 
 fn not_empty(range: Range<Offset>) -> Option<Range<Offset>> {
     (!range.is_empty()).then_some(range)
+}
+
+/// See [`Client::await_transactions`](crate::Client::await_transactions).
+pub(crate) async fn await_transactions(
+    router: &Router,
+    ranges: &mut [PartitionRange],
+    wait_max: Duration,
+) -> Result<(), AdminError> {
+    let started_at = now();
+    loop {
+        let mut held: Vec<_> = ranges.iter_mut().filter(|it| it.held_back().is_some()).collect();
+        if held.is_empty() || now() - started_at >= wait_max {
+            return Ok(());
+        }
+        sleep(TRANSACTION_POLL).await;
+        for of_topic in held.chunk_by_mut(|one, next| one.topic == next.topic) {
+            let topic = of_topic[0].topic.clone();
+            let partitions: Vec<_> = of_topic.iter().map(|range| range.partition).collect();
+            let committed = Isolation::ReadCommitted;
+            let ends = router.list_offsets(&topic, &partitions, OffsetQuery::Latest, committed);
+            for (range, end) in of_topic.iter_mut().zip(ends.await?) {
+                range.readable_end = range.readable_end.max(end.offset.min(range.log.end));
+                range.request(range.requested.clone());
+            }
+        }
+    }
 }
 
 /// The lookups for the ranges of one topic.
@@ -160,6 +208,8 @@ impl<'a> RangeLookup<'a> {
             if from == StartAt::Committed || until == StartAt::Committed {
                 return Err(ConfigError::NoGroup.into());
             }
+            let from = from.fixed();
+            let until = until.fixed();
             // The ends come first. Later ends would skip the records that arrive during a search by
             // time.
             let mut ranges = self.logs(partitions, from).await?;
@@ -167,6 +217,9 @@ impl<'a> RangeLookup<'a> {
                 try_join(self.by_time(partitions, from), self.by_time(partitions, until)).await?;
             for (index, range) in ranges.iter_mut().enumerate() {
                 range.select(starts.get(index), until, ends.get(index));
+            }
+            if until.time().is_some() {
+                self.include_late(&mut ranges).await?;
             }
             if from.time().is_some() {
                 self.include_deleted(&mut ranges).await?;
@@ -205,9 +258,23 @@ impl<'a> RangeLookup<'a> {
         partitions: &[PartitionIndex],
         position: StartAt,
     ) -> Result<Vec<ListedOffset>, AdminError> {
-        let Some(time) = position.time() else { return Ok(Vec::new()) };
+        let Some(time) = position.for_lookup().time() else { return Ok(Vec::new()) };
         let query = OffsetQuery::AtOrAfter(time);
         self.router.list_offsets(self.topic, partitions, query, self.isolation).await
+    }
+
+    /// Extends each range to the last record of its times.
+    async fn include_late(self, ranges: &mut [PartitionRange]) -> Result<(), AdminError> {
+        let search = |range: &PartitionRange| {
+            let rest = range.requested.end.max(range.offsets.start)..range.log.end;
+            end_of_times(self.router, self.topic, range.partition, rest, range.times)
+        };
+        let searches: Vec<_> = ranges.iter().map(search).collect();
+        let ends: Vec<_> = stream::iter(searches).buffered(END_SEARCHES_MAX).try_collect().await?;
+        for (range, end) in ranges.iter_mut().zip(ends) {
+            range.request(range.requested.start..end.unwrap_or(range.requested.end));
+        }
+        Ok(())
     }
 
     /// If no record of a log is older than the requested time, deleted records may be recent

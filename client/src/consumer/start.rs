@@ -6,12 +6,14 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use thalweg_protocol::native::{FetchOffsetsRequest, GroupPartitions, OffsetQuery};
 use thalweg_protocol::{
-    Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition,
+    Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimeRange, TopicId, TopicName,
+    TopicPartition,
 };
 
 use super::commit::Committed;
 use super::fetch_buffer::{Activity, PartitionState};
 use super::options::{Assigned, ConsumerOptions};
+use super::range_end::end_of_times;
 use super::start_at::StartAt;
 use crate::clock::now;
 use crate::error::{AdminError, CallError, ConsumeError};
@@ -25,9 +27,12 @@ pub(crate) async fn assigned_partitions(
     router: &Router,
     options: &ConsumerOptions,
 ) -> Result<Vec<PartitionState>, ConsumeError> {
+    let stop_before = options.stop_before.fixed();
     let mut wanted = Vec::new();
     for assigned in &options.assigned {
-        wanted.extend(partitions(router, assigned).await?);
+        let times = times_to_return(options, assigned, stop_before);
+        let states = partitions(router, assigned).await?;
+        wanted.extend(states.into_iter().map(|state| PartitionState { times, ..state }));
     }
     let committed = committed(router, options.group.group.as_deref(), &wanted).await?;
     let mut starts = Vec::with_capacity(wanted.len());
@@ -56,10 +61,7 @@ pub(crate) async fn assigned_partitions(
         }
     }
     if options.stop_at_end {
-        lower_stops(router, &mut wanted, StartAt::Latest, options.isolation).await?;
-        if options.stop_before != StartAt::Latest {
-            lower_stops(router, &mut wanted, options.stop_before, options.isolation).await?;
-        }
+        lower_stops(router, &mut wanted, stop_before, options.isolation).await?;
     }
     for state in &mut wanted {
         if state.stop.is_some_and(|stop| state.fetch_offset >= stop) {
@@ -69,17 +71,38 @@ pub(crate) async fn assigned_partitions(
     Ok(wanted)
 }
 
-/// Ends each partition before `stop`, unless it already ends earlier.
+/// A group gets the records of all times, because its commits would skip the others.
+fn times_to_return(options: &ConsumerOptions, assigned: &Assigned, stop: StartAt) -> TimeRange {
+    if options.group.group.is_some() {
+        return TimeRange::ALL;
+    }
+    let start = assigned.start.time().filter(|_| options.stop_at_end && assigned.offsets.is_none());
+    assigned.times.intersection(TimeRange::new(start, stop.time()))
+}
+
+/// Ends each partition before `stop` and at its log end, unless it already ends earlier.
 async fn lower_stops(
     router: &Router,
     states: &mut [PartitionState],
     stop: StartAt,
     isolation: Isolation,
 ) -> Result<(), ConsumeError> {
-    let positions = vec![stop; states.len()];
-    let ends = resolve_all(router, states, &positions, isolation).await?;
-    for (state, end) in states.iter_mut().zip(ends) {
-        state.stop = Some(state.stop.map_or(end, |earlier| earlier.min(end)));
+    let count = states.len();
+    let log_ends = resolve_all(router, states, &vec![StartAt::Latest; count], isolation).await?;
+    let stops = match stop {
+        StartAt::Latest => log_ends.clone(),
+        _ => resolve_all(router, states, &vec![stop; count], isolation).await?,
+    };
+    for ((state, log_end), first_after) in states.iter_mut().zip(log_ends).zip(stops) {
+        let log_end = state.stop.map_or(log_end, |earlier| earlier.min(log_end));
+        let mut end = first_after.min(log_end);
+        if stop.time().is_some() {
+            let times = state.times.intersection(TimeRange::new(None, stop.time()));
+            let rest = end.max(state.begin)..log_end;
+            let late = end_of_times(router, &state.topic, state.partition, rest, times).await;
+            end = late.map_err(consume_error)?.unwrap_or(end);
+        }
+        state.stop = Some(end);
     }
     Ok(())
 }
@@ -257,6 +280,7 @@ async fn look_up_all(
     start: StartAt,
     isolation: Isolation,
 ) -> Result<Vec<Offset>, AdminError> {
+    let start = start.for_lookup();
     let query = match (start, start.time()) {
         (_, Some(time)) => OffsetQuery::AtOrAfter(time),
         (StartAt::Offset(offset), _) => return Ok(vec![offset; partitions.len()]),
@@ -289,7 +313,12 @@ pub(crate) async fn end(
     if stop_before == StartAt::Latest {
         return Ok(end);
     }
-    Ok(resolve(router, topic, partition, stop_before, isolation).await?.min(end))
+    let stop_before = stop_before.fixed();
+    let first_after = resolve(router, topic, partition, stop_before, isolation).await?.min(end);
+    let Some(time) = stop_before.time() else { return Ok(first_after) };
+    let times = TimeRange::new(None, Some(time));
+    let late = end_of_times(router, topic, partition, first_after..end, times).await;
+    Ok(late.map_err(consume_error)?.unwrap_or(first_after))
 }
 
 /// Converts an error of a shared lookup to the consumer's error type.

@@ -26,15 +26,26 @@ pub enum StartAt {
 
 impl StartAt {
     /// The time that this position stands for now, if it is a time.
-    pub(super) fn time(self) -> Option<TimestampMs> {
-        let time = match self {
+    pub fn time(self) -> Option<TimestampMs> {
+        Some(match self {
             Self::Time(time) => time,
             Self::Ago(age) => {
                 let age_ms = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
                 wall_clock().plus(age_ms.saturating_neg())
             }
             Self::Earliest | Self::Latest | Self::Offset(_) | Self::Committed => return None,
-        };
-        Some(time.max(TimestampMs::new(0)))
+        })
+    }
+
+    /// The position that a leader can look up. It knows no times before 1970, and any record of the
+    /// log may have such a time.
+    pub(super) fn for_lookup(self) -> Self {
+        if self.time().is_some_and(|time| time.get() < 0) { Self::Earliest } else { self }
+    }
+
+    /// The same position with an age replaced by its time, so that it no longer moves.
+    #[must_use]
+    pub fn fixed(self) -> Self {
+        self.time().map_or(self, Self::Time)
     }
 }

@@ -1,5 +1,6 @@
 //! The options of a search, and its start.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -8,7 +9,9 @@ use futures_util::future::BoxFuture;
 use thalweg_protocol::batch::Record;
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::MetadataRequest;
-use thalweg_protocol::{ErrorCode, Isolation, Offset, PartitionIndex, TopicId, TopicName};
+use thalweg_protocol::{
+    ErrorCode, Isolation, Offset, PartitionIndex, TimeRange, TopicId, TopicName,
+};
 use tokio::time::timeout;
 
 use super::cursor::SearchCursor;
@@ -58,6 +61,7 @@ impl Client {
             partitions: None,
             cursor: None,
             refinement: None,
+            transaction_wait: Duration::ZERO,
             limits: SearchLimits { hits_max: 100, bytes_max: 10 << 30 },
         }
     }
@@ -76,6 +80,7 @@ pub struct SearchBuilder {
     partitions: Option<Vec<PartitionIndex>>,
     cursor: Option<SearchCursor>,
     refinement: Option<Refinement>,
+    transaction_wait: Duration,
     limits: SearchLimits,
 }
 
@@ -90,13 +95,15 @@ impl SearchBuilder {
         self
     }
 
-    /// The oldest position to search in each partition. Default: the log start.
+    /// The oldest position to search in each partition. With a time, no older record is a hit.
+    /// Default: the log start.
     pub const fn start_at(mut self, position: StartAt) -> Self {
         self.start_at = position;
         self
     }
 
-    /// Searches only before this position in each partition. Default: the end of the log.
+    /// Searches only before this position in each partition. With a time, every older record is
+    /// searched, wherever it is in the log, and no other. Default: the end of the log.
     pub const fn stop_before(mut self, position: StartAt) -> Self {
         self.stop_before = position;
         self
@@ -106,6 +113,13 @@ impl SearchBuilder {
     /// the same records as a consumer: a partition ends where its oldest open transaction begins.
     pub const fn isolation(mut self, isolation: Isolation) -> Self {
         self.isolation = isolation;
+        self
+    }
+
+    /// How long the search waits for open transactions that hold back records of the range.
+    /// Records that are still held back then are a gap. Default: no wait.
+    pub const fn transaction_wait(mut self, wait_max: Duration) -> Self {
+        self.transaction_wait = wait_max;
         self
     }
 
@@ -172,9 +186,11 @@ impl SearchBuilder {
                 ),
             })?;
 
-            let Self {
-                router, filter, isolation, start_at, stop_before, refinement, limits, ..
-            } = self;
+            let Self { router, mut filter, isolation, refinement, limits, .. } = self;
+            let start_at = self.start_at.fixed();
+            let stop_before = self.stop_before.fixed();
+            let times = TimeRange::new(start_at.time(), stop_before.time());
+            filter.times = filter.times.intersection(times);
             let preferred = filter.key.as_ref().map(|key| partition_of_key(key, count));
             let preferred =
                 preferred.and_then(|it| i32::try_from(it).ok()).map(PartitionIndex::new);
@@ -187,6 +203,8 @@ impl SearchBuilder {
                 start_at,
                 stop_before,
                 refinement,
+                transaction_wait: self.transaction_wait,
+                has_waited_in_vain: AtomicBool::new(false),
                 ranges: Mutex::default(),
             };
             // After a failure each partition resolves its own range, so only unavailable partitions

@@ -2,26 +2,25 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::slice::from_mut;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use thalweg_protocol::batch::Record;
 use thalweg_protocol::filter::RecordFilter;
-use thalweg_protocol::native::{ApiError, FindRecordsRequest, FindRecordsResponse};
-use thalweg_protocol::{ErrorCode, Isolation, Offset, PartitionIndex, TopicId, TopicName};
+use thalweg_protocol::native::{FindRecordsRequest, FindRecordsResponse};
+use thalweg_protocol::{Isolation, Offset, PartitionIndex, TopicId, TopicName};
 
 use super::outcome::{GapReason, SearchGap};
 use super::plan::SearchStep;
-use crate::consumer::{PartitionRange, RangeLookup, StartAt};
+use crate::consumer::{
+    PartitionRange, RangeLookup, SEARCH_ROUTE, StartAt, advancing, await_transactions,
+};
 use crate::error::AdminError;
 use crate::metadata::CachedTopic;
-use crate::pool::Lane;
-use crate::router::{Route, Router};
-
-/// Large responses must not delay a producer's acknowledgements, and a leader that searches for a
-/// second is not suspected of having failed.
-const ROUTE: Route = Route { lane: Lane::Fetch, wait_max: Duration::from_secs(1) };
+use crate::router::Router;
 
 /// The parts of the requests that stay the same during a search.
 #[derive(Debug)]
@@ -35,6 +34,8 @@ pub(super) struct Query {
     pub(super) start_at: StartAt,
     pub(super) stop_before: StartAt,
     pub(super) refinement: Option<Refinement>,
+    pub(super) transaction_wait: Duration,
+    pub(super) has_waited_in_vain: AtomicBool,
     /// The ranges that are resolved so far.
     pub(super) ranges: Mutex<BTreeMap<PartitionIndex, PartitionRange>>,
 }
@@ -73,13 +74,15 @@ impl Query {
         let judge = |response| advancing(response, end);
         let mut response = self
             .router
-            .ask_leader_over(ROUTE, &operation, &self.topic, partition, make, judge)
+            .ask_leader_over(SEARCH_ROUTE, &operation, &self.topic, partition, make, judge)
             .await?;
         if response.start > start
             && let Some(range) = self.ranges().get_mut(&partition)
         {
             range.raise_log_start(response.start);
         }
+        // A leader of release 0.6.0 ignores the times.
+        response.hits.retain(|hit| self.filter.times.contains(hit.timestamp));
         if let Some(Refinement(refine)) = &self.refinement {
             response.hits = refine(response.hits).await;
         }
@@ -114,12 +117,27 @@ impl Query {
             return Ok((start, end));
         }
         loop {
-            let known = self.ranges().get(&step.partition).map(|range| range.offsets.clone());
+            let known = self.ranges().get(&step.partition).cloned();
             match known {
-                Some(offsets) => return Ok((offsets.start, offsets.end)),
+                Some(range) => return self.after_transactions(range).await,
                 None => self.resolve(&[(step.partition, step.end)]).await?,
             }
         }
+    }
+
+    /// The offsets of the range once its open transactions have ended. After one wait in vain, no
+    /// further partition waits.
+    async fn after_transactions(
+        &self,
+        mut range: PartitionRange,
+    ) -> Result<(Offset, Offset), AdminError> {
+        if !self.has_waited_in_vain.load(Ordering::Relaxed) {
+            await_transactions(&self.router, from_mut(&mut range), self.transaction_wait).await?;
+            self.has_waited_in_vain.fetch_or(range.held_back().is_some(), Ordering::Relaxed);
+        }
+        let offsets = (range.offsets.start, range.offsets.end);
+        self.ranges().insert(range.partition, range);
+        Ok(offsets)
     }
 
     /// The requested offsets that no search can read now.
@@ -145,13 +163,4 @@ impl Query {
     fn ranges(&self) -> MutexGuard<'_, BTreeMap<PartitionIndex, PartitionRange>> {
         self.ranges.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// Refuses a response with which a search would never end.
-fn advancing(response: FindRecordsResponse, end: Offset) -> Result<FindRecordsResponse, ApiError> {
-    if response.resume <= response.start || response.resume < end {
-        return Ok(response);
-    }
-    let message = format!("a search below offset {end} is to resume at {}", response.resume);
-    Err(ApiError::new(ErrorCode::Internal, message))
 }

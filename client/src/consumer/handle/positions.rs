@@ -16,7 +16,8 @@ use crate::record::Partition;
 
 impl Consumer {
     /// Moves a partition to another position and resumes it after an error. Discards prefetched
-    /// data. A paused partition stays paused.
+    /// data. A paused partition stays paused. After a step back, a start at a time no longer leaves
+    /// out older records.
     pub async fn seek(
         &mut self,
         topic: &str,
@@ -31,6 +32,9 @@ impl Consumer {
             at => resolve(&self.router, &name, partition, at, self.options.isolation).await?,
         };
         let is_paused = self.activity(slot) == Some(Activity::Paused);
+        if let Some(cursor) = self.cursors.get_mut(slot).filter(|cursor| offset < cursor.position) {
+            cursor.times = cursor.times.without_start();
+        }
         self.restart_cursor(slot, offset);
         self.restart(slot, offset, is_paused);
         Ok(())

@@ -67,6 +67,7 @@ impl Consumer {
             match open.records.next() {
                 Some(Ok(record)) if record.offset < cursor.position => {}
                 Some(Ok(record)) if record.offset >= cursor.stop => break,
+                Some(Ok(record)) if !cursor.times.contains(record.timestamp) => {}
                 Some(Ok(record)) => {
                     cursor.position = record.offset.next();
                     self.current_slot = Some(open.slot);
@@ -131,6 +132,7 @@ impl Consumer {
             batch,
             from: cursor.position,
             below: cursor.stop,
+            times: cursor.times,
             uncompressed_bytes_max: self.options.uncompressed_bytes_max,
         };
         cursor.progress.set_epoch(consumed_batch.leader_epoch());
@@ -295,6 +297,7 @@ impl Consumer {
                 partition: state.partition,
                 position: state.begin,
                 stop: state.stop.unwrap_or(NO_STOP),
+                times: state.times,
                 progress: state.progress.clone(),
             });
         }

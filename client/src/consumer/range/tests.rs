@@ -41,7 +41,8 @@ fn each_requested_offset_is_read_or_accounted_for() {
         (TIME, StartAt::Latest, 12, (None, 12..17, Some(17..20))),
         (TIME, StartAt::Latest, -1, (None, 17..17, Some(17..20))),
         (StartAt::Earliest, TIME, 12, (None, 10..12, None)),
-        (StartAt::Earliest, TIME, -1, (None, 10..17, Some(17..20))),
+        // Only the search for late records shows whether the transaction has any of this time.
+        (StartAt::Earliest, TIME, -1, (None, 10..17, None)),
     ] {
         assert_eq!(parts(&range(from, until, found)), expected, "{from:?} until {until:?}");
     }
