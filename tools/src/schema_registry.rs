@@ -84,6 +84,10 @@ impl RegistryArgs {
         Ok(self.named_decoder()?.unwrap_or_else(|| Decoder::of_cluster(client.admin())))
     }
 
+    pub(crate) fn is_off(&self) -> bool {
+        self.url.as_deref() == Some("off")
+    }
+
     pub(crate) const fn is_given(&self) -> bool {
         self.url.is_some()
     }

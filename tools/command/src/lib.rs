@@ -10,6 +10,7 @@ pub mod console;
 pub mod context;
 pub mod escape;
 pub mod mounts;
+pub mod pipe;
 pub mod producer_options;
 pub mod reader;
 pub mod runtime;

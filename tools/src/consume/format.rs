@@ -1,4 +1,4 @@
-//! The formats in which `consume` prints a record: its value, a JSON object, a row of CSV, or
+//! The formats in which `consume` prints a record: its value, a line of JSON, a row of CSV, or
 //! fields in a pattern.
 
 use std::io::{self, Write};
@@ -6,11 +6,14 @@ use std::str::FromStr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use thalweg_client::ConsumedRecord;
-use thalweg_operations::read::{Columns, CsvRows, Encoding, JsonRecord};
+use clap::Args;
+use thalweg_client::{Client, ConsumedRecord};
+use thalweg_command::stderr::note;
+use thalweg_operations::export::{CsvRows, ExportedRecords, JsonObjects};
+use thalweg_operations::read::{ColumnChoice, Encoding, JsonRecord};
 use thalweg_operations::values::printable;
-use thalweg_operations::{Failure, binary};
-use thalweg_registry_client::{DecodedParts, DecodedRecord};
+use thalweg_operations::{Failure, binary, text};
+use thalweg_registry_client::{DecodedParts, DecodedRecord, Decoder};
 use thalweg_units::timestamp;
 
 /// The output format of each record.
@@ -18,10 +21,12 @@ use thalweg_units::timestamp;
 pub(crate) enum Format {
     /// The value and a line break.
     Value,
-    /// One JSON object per line.
+    /// One JSON object per line, which keeps every byte.
     Json,
+    /// One JSON object per line, whose value is JSON, too.
+    JsonObject,
     /// A heading, and a row for each record.
-    Csv(CsvRows),
+    Csv,
     /// A user-defined text with fields. A line break is added unless it ends with one, with a NUL
     /// or with `\c`.
     Pattern(Vec<PatternToken>),
@@ -61,26 +66,28 @@ pub(crate) enum Style {
     Readable,
 }
 
-const EXPECTED: &str = "expected: value; json; csv; or a pattern of %t topic, %p partition, %o offset, \
+const EXPECTED: &str = "expected: value; json; json-object; csv; or a pattern of %t topic, %p partition, %o offset, \
      %d date and time, %T the same in ms, %k key, %v value, %h headers, %#k, %#v and %#h the same with \
      binary data as a number or in hex, %y the value's type, %% a percent sign, \\n a line break, \\t a tab, \
      \\0 a NUL, and at the end \\c for no line break";
 
+/// The options of `--format csv`.
+#[derive(Debug, Args)]
+pub(crate) struct CsvArgs {
+    /// With --format csv: these fields of JSON values instead of the whole value, such as
+    /// id,customer.name, or all for each top-level field. In CSV, a cell that a spreadsheet would
+    /// run as a formula gets an apostrophe in front
+    #[arg(long, value_name = "PATHS", requires = "format")]
+    columns: Option<ColumnChoice>,
+
+    /// With --format csv: the separator of the cells, such as ; or \t (default: a comma)
+    #[arg(long, value_name = "SIGN", requires = "format", value_parser = text::cell_separator)]
+    csv_separator: Option<u8>,
+}
+
 impl Format {
-    /// Applies `--columns`, and checks that the options fit.
-    pub(crate) fn with(
-        self,
-        columns: Option<&Columns>,
-        encoding: Encoding,
-    ) -> Result<Self, Failure> {
-        match (self, columns) {
-            (Self::Csv(_), _) if encoding == Encoding::Base64 => {
-                Err(Failure::usage("--format csv prints text; use --format json for Base64"))
-            }
-            (Self::Csv(_), Some(columns)) => Ok(Self::Csv(CsvRows { columns: columns.clone() })),
-            (_, Some(_)) => Err(Failure::usage("--columns needs --format csv")),
-            (format, None) => Ok(format),
-        }
+    pub(crate) const fn is_json(&self) -> bool {
+        matches!(self, Self::Json | Self::JsonObject)
     }
 
     /// The parts of a record that are decoded with their schemas before printing. Parts that the
@@ -88,7 +95,7 @@ impl Format {
     pub(crate) fn parts(&self, decodes_raw: bool) -> DecodedParts {
         match self {
             Self::Value => DecodedParts { key: false, value: decodes_raw },
-            Self::Json | Self::Csv(_) => DecodedParts::default(),
+            Self::Json | Self::JsonObject | Self::Csv => DecodedParts::default(),
             Self::Pattern(pieces) => {
                 let is_decoded = |part: fn(Style) -> PatternToken| {
                     if pieces.contains(&part(Style::Raw)) {
@@ -111,7 +118,8 @@ impl FromStr for Format {
         match text {
             "value" => Ok(Self::Value),
             "json" => Ok(Self::Json),
-            "csv" => Ok(Self::Csv(CsvRows::default())),
+            "json-object" => Ok(Self::JsonObject),
+            "csv" => Ok(Self::Csv),
             _ if !text.contains('%') => Err(EXPECTED.to_owned()),
             pattern => pieces(pattern).map(Self::Pattern),
         }
@@ -193,95 +201,172 @@ fn readable_field(char: Option<char>) -> Result<PatternToken, String> {
     }
 }
 
-/// Prints records.
+/// A format, with what it has to remember about the printed records.
+#[derive(Debug)]
+enum RecordWriter {
+    Pattern(Vec<PatternToken>),
+    Json,
+    Objects(JsonObjects),
+    Rows(CsvRows),
+}
+
+/// Prints records, and a note for each kind of change to them.
 #[derive(Debug)]
 pub(crate) struct Printer {
-    format: Format,
+    writer: RecordWriter,
     encoding: Encoding,
 }
 
 impl Printer {
-    pub(crate) const fn new(format: Format, encoding: Encoding) -> Self {
-        Self { format, encoding }
+    /// Checks that the options fit.
+    pub(crate) fn new(format: Format, csv: &CsvArgs, encoding: Encoding) -> Result<Self, Failure> {
+        let writer = match format {
+            Format::Csv | Format::JsonObject if encoding == Encoding::Base64 => {
+                return Err(Failure::usage(
+                    "this format prints text; use --format json for Base64",
+                ));
+            }
+            Format::Csv => RecordWriter::Rows(CsvRows::new(csv.columns.clone(), csv.csv_separator)),
+            _ if csv.columns.is_some() || csv.csv_separator.is_some() => {
+                return Err(Failure::usage("--columns and --csv-separator need --format csv"));
+            }
+            Format::Json => RecordWriter::Json,
+            Format::JsonObject => RecordWriter::Objects(JsonObjects::default()),
+            Format::Value => RecordWriter::Pattern(vec![
+                PatternToken::Value(Style::Raw),
+                PatternToken::Text("\n".to_owned()),
+            ]),
+            Format::Pattern(pieces) => RecordWriter::Pattern(pieces),
+        };
+        Ok(Self { writer, encoding })
+    }
+
+    /// Finds or checks the columns of CSV. `records` is `None` for a pattern of topics, whose
+    /// columns only [`Self::finish`] checks.
+    pub(crate) async fn prepare(
+        &mut self,
+        client: &Client,
+        records: Option<ExportedRecords<'_>>,
+        decoder: &Decoder,
+    ) -> Result<(), Failure> {
+        let RecordWriter::Rows(rows) = &mut self.writer else { return Ok(()) };
+        match records {
+            Some(records) => rows.prepare(client, records, decoder, self.encoding).await,
+            None if rows.wants_all_columns() => {
+                Err(Failure::usage("--columns all needs one topic; name the columns for --pattern"))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Writes what precedes the records.
-    pub(crate) fn begin(&self, out: &mut dyn Write) -> io::Result<()> {
-        if let Format::Csv(rows) = &self.format { rows.write_heading(out) } else { Ok(()) }
+    pub(crate) fn begin(&mut self, out: &mut dyn Write) -> io::Result<()> {
+        if let RecordWriter::Rows(rows) = &mut self.writer {
+            rows.write_heading(out)?;
+            note_changes(rows.take_notes());
+        }
+        Ok(())
     }
 
     /// Writes one record.
     pub(crate) fn write(
-        &self,
+        &mut self,
         out: &mut dyn Write,
         record: &ConsumedRecord,
         decoded: &DecodedRecord,
-    ) -> io::Result<()> {
-        match &self.format {
-            Format::Json => {
-                serde_json::to_writer(&mut *out, &JsonRecord::new(record, decoded, self.encoding))?;
-                out.write_all(b"\n")
-            }
-            Format::Csv(rows) => rows.write(out, record, decoded),
-            Format::Value => {
-                self.piece(out, &PatternToken::Value(Style::Raw), record, decoded)?;
-                out.write_all(b"\n")
-            }
-            Format::Pattern(pieces) => {
-                pieces.iter().try_for_each(|piece| self.piece(out, piece, record, decoded))
-            }
-        }
-    }
-
-    fn piece(
-        &self,
-        out: &mut dyn Write,
-        piece: &PatternToken,
-        record: &ConsumedRecord,
-        decoded: &DecodedRecord,
-    ) -> io::Result<()> {
-        match piece {
-            PatternToken::Text(text) => out.write_all(text.as_bytes()),
-            PatternToken::Topic => write!(out, "{}", record.topic),
-            PatternToken::Partition => write!(out, "{}", record.partition),
-            PatternToken::Offset => write!(out, "{}", record.offset),
-            PatternToken::Timestamp => write!(out, "{}", record.timestamp),
-            PatternToken::Date => write!(out, "{}", timestamp::print(record.timestamp)),
-            PatternToken::Key(style) => {
-                let key = decoded.key_json().map(str::as_bytes).or(record.key.as_deref());
-                self.bytes(out, key, *style)
-            }
-            PatternToken::Value(style) => {
-                let value = decoded.value_json().map(str::as_bytes).or(record.value.as_deref());
-                self.bytes(out, value, *style)
-            }
-            PatternToken::Type => {
-                write!(out, "{}", printable(decoded.value_type().unwrap_or_default()))
-            }
-            PatternToken::Headers(style) => {
-                for (place, header) in record.headers.iter().enumerate() {
-                    let name = match style {
-                        Style::Raw => header.key_text(),
-                        Style::Readable => binary::readable(header.key).into(),
-                    };
-                    write!(out, "{}{name}=", if place > 0 { "," } else { "" })?;
-                    self.bytes(out, header.value, *style)?;
+    ) -> Result<(), Failure> {
+        match &mut self.writer {
+            RecordWriter::Pattern(pieces) => {
+                for piece in pieces {
+                    write_piece(out, piece, record, decoded, self.encoding)?;
                 }
-                Ok(())
+            }
+            RecordWriter::Json => {
+                let line = JsonRecord::new(record, decoded, self.encoding);
+                serde_json::to_writer(&mut *out, &line).map_err(io::Error::from)?;
+                out.write_all(b"\n")?;
+            }
+            RecordWriter::Objects(objects) => {
+                objects.write(out, record, decoded)?;
+                note_changes(objects.take_note());
+            }
+            RecordWriter::Rows(rows) => {
+                rows.write(out, record, decoded)?;
+                note_changes(rows.take_notes());
             }
         }
+        Ok(())
     }
 
-    /// Writes nothing for `None`.
-    fn bytes(&self, out: &mut dyn Write, bytes: Option<&[u8]>, style: Style) -> io::Result<()> {
-        let Some(bytes) = bytes else { return Ok(()) };
-        match (self.encoding, style) {
-            (Encoding::Text | Encoding::Readable, Style::Raw) => out.write_all(bytes),
-            (Encoding::Text | Encoding::Readable, Style::Readable) => {
-                out.write_all(binary::readable(bytes).as_bytes())
-            }
-            (Encoding::Base64, _) => out.write_all(STANDARD.encode(bytes).as_bytes()),
+    /// Fails if the output lacks values of the printed records.
+    pub(crate) fn finish(&self) -> Result<(), Failure> {
+        match &self.writer {
+            RecordWriter::Pattern(_) | RecordWriter::Json => Ok(()),
+            RecordWriter::Objects(objects) => objects.finish(),
+            RecordWriter::Rows(rows) => rows.finish(),
         }
+    }
+}
+
+fn note_changes(changes: impl IntoIterator<Item = String>) {
+    for change in changes {
+        note(&format!("note: {change}"));
+    }
+}
+
+fn write_piece(
+    out: &mut dyn Write,
+    piece: &PatternToken,
+    record: &ConsumedRecord,
+    decoded: &DecodedRecord,
+    encoding: Encoding,
+) -> io::Result<()> {
+    match piece {
+        PatternToken::Text(text) => out.write_all(text.as_bytes()),
+        PatternToken::Topic => write!(out, "{}", record.topic),
+        PatternToken::Partition => write!(out, "{}", record.partition),
+        PatternToken::Offset => write!(out, "{}", record.offset),
+        PatternToken::Timestamp => write!(out, "{}", record.timestamp),
+        PatternToken::Date => write!(out, "{}", timestamp::print(record.timestamp)),
+        PatternToken::Key(style) => {
+            let key = decoded.key_json().map(str::as_bytes).or(record.key.as_deref());
+            write_bytes(out, encoding, key, *style)
+        }
+        PatternToken::Value(style) => {
+            let value = decoded.value_json().map(str::as_bytes).or(record.value.as_deref());
+            write_bytes(out, encoding, value, *style)
+        }
+        PatternToken::Type => {
+            write!(out, "{}", printable(decoded.value_type().unwrap_or_default()))
+        }
+        PatternToken::Headers(style) => {
+            for (place, header) in record.headers.iter().enumerate() {
+                let name = match style {
+                    Style::Raw => header.key_text(),
+                    Style::Readable => binary::readable(header.key).into(),
+                };
+                write!(out, "{}{name}=", if place > 0 { "," } else { "" })?;
+                write_bytes(out, encoding, header.value, *style)?;
+            }
+            Ok(())
+        }
+    }
+}
+
+/// Writes nothing for `None`.
+fn write_bytes(
+    out: &mut dyn Write,
+    encoding: Encoding,
+    bytes: Option<&[u8]>,
+    style: Style,
+) -> io::Result<()> {
+    let Some(bytes) = bytes else { return Ok(()) };
+    match (encoding, style) {
+        (Encoding::Text | Encoding::Readable, Style::Raw) => out.write_all(bytes),
+        (Encoding::Text | Encoding::Readable, Style::Readable) => {
+            out.write_all(binary::readable(bytes).as_bytes())
+        }
+        (Encoding::Base64, _) => out.write_all(STANDARD.encode(bytes).as_bytes()),
     }
 }
 

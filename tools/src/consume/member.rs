@@ -1,29 +1,34 @@
-//! Reads as a member of a consumer group: prints the records of its partitions, commits what was
-//! printed, and reports group events on standard error.
+//! Reads as a member of a consumer group: prints the records of its partitions, commits those that
+//! are [done](super::handover), and reports group events on standard error.
 //!
-//! A record counts as processed when its line was written to standard output. Offsets of processed
-//! records are committed every second, before a partition is revoked, and at the end. So a kill can
-//! repeat lines, but never skips one.
+//! Offsets are committed every second, before a partition is revoked, and at the end. So a kill or
+//! a failing reader can repeat lines, but never skips one.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::{Future, poll_fn};
 use std::io;
 use std::pin::{Pin, pin};
 use std::task::Poll;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use thalweg_client::{
-    Client, CommitError, ConsumeError, Consumer, Event, GroupEvent, GroupPartition, GroupState,
-    Offset,
+    Client, CommitError, ConsumeError, ConsumedRecord, Consumer, Event, GroupEvent, GroupPartition,
+    GroupState, Offset, TimestampMs,
 };
 use thalweg_command::console::Console;
 use thalweg_command::signals::EndSignals;
 use thalweg_operations::failure::{Failure, trying_on};
-use thalweg_operations::read::End;
-use tokio::time::{Interval, interval, timeout};
+use thalweg_operations::read::{End, Positions, ReadRequest};
+use thalweg_operations::values;
+use tokio::task::yield_now;
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval, timeout};
 
 use super::deadline::{Deadline, IdleTimer};
 use super::format::Printer;
+use super::handover::{CHECK_EVERY, Handover};
 use super::options::{ConsumeArgs, TopicsToRead};
+use super::unread::has_unread;
 use crate::schema_registry::WarningDecoder;
 
 /// The interval between commits.
@@ -35,6 +40,19 @@ const DRAIN_MAX: Duration = Duration::from_secs(10);
 /// The time limit for the last commit and for leaving.
 const CLOSE_MAX: Duration = Duration::from_secs(3);
 
+/// The wait for the reader of the output after a signal or at the deadline.
+const INTERRUPTED_WAIT_MAX: Duration = Duration::from_millis(600);
+
+/// At the end, the longest time in which the reader of the output may take nothing.
+const STALL_MAX: Duration = Duration::from_mins(5);
+
+/// The figures of a member at its end.
+pub(super) struct MemberReport {
+    pub(super) records: u64,
+    /// Its partitions at the end.
+    pub(super) partitions: Vec<GroupPartition>,
+}
+
 /// The state of a running member.
 struct Member<'a> {
     args: &'a ConsumeArgs,
@@ -42,74 +60,81 @@ struct Member<'a> {
     client: &'a Client,
     consumer: Consumer,
     commits: Interval,
+    checks: Interval,
     idle: IdleTimer,
     decoder: WarningDecoder,
+    output: Handover,
     records: u64,
-    /// Whether the consumer has returned a record that was not printed. A commit would skip that
-    /// record.
-    has_unprinted: bool,
+    /// The number of printed records that follow a record after `--until`.
+    repeated: u64,
+    /// The partitions that have begun at `--from`, and not at a committed offset.
+    uncommitted: BTreeSet<GroupPartition>,
+    /// The result of reading, once the member only waits for the reader of the output.
+    ending: Option<Result<(), Failure>>,
 }
 
 /// The next event.
 enum Step {
-    /// By a signal or a time limit, with the result of the command.
-    Interrupted(Result<(), Failure>),
+    /// By a signal, or by the failure at the deadline.
+    Interrupted(Interruption),
+    Idle(Result<(), Failure>),
     Commit,
+    CheckOutput,
     Event(Option<Result<Event, ConsumeError>>),
 }
 
-/// Prints the records of the member's partitions; returns how many were printed.
+type Interruption = Result<&'static str, Failure>;
+
+/// Prints the records of the member's partitions.
 pub(super) async fn read(
     args: &ConsumeArgs,
     group: &str,
     client: &Client,
-    printer: &Printer,
+    printer: &mut Printer,
     decoder: WarningDecoder,
     deadline: &Deadline,
     console: &mut Console,
-) -> Result<u64, Failure> {
+) -> Result<MemberReport, Failure> {
     let mut interrupted = pin!(interruption(deadline)?);
     let consumer = tokio::select! {
         joined = join(args, group, client) => joined?,
-        result = &mut interrupted => return result.map(|()| 0),
+        cause = &mut interrupted => {
+            let nothing = MemberReport { records: 0, partitions: Vec::new() };
+            return result_of(cause, args).map(|()| nothing);
+        }
     };
     let id = consumer.member_id().unwrap_or_default();
     console.note(&format!("group {group}: joined as member {id}"));
-    let commits = interval(COMMIT_EVERY);
+    let mut checks = interval(CHECK_EVERY);
+    checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut member = Member {
         args,
         group,
         client,
         consumer,
-        commits,
-        idle: IdleTimer::new(args.exit_when_idle, client),
+        commits: interval(COMMIT_EVERY),
+        checks,
+        idle: IdleTimer::new(args.exit_when_idle.filter(|_| !args.ends()), client),
         decoder,
+        output: Handover::new(),
         records: 0,
-        has_unprinted: false,
+        repeated: 0,
+        uncommitted: BTreeSet::new(),
+        ending: None,
     };
     let result = member.print_all(printer, console, interrupted).await;
-    let result = match result {
-        // Do not commit: the reader of the output is gone, and it is unknown which of the last
-        // lines it has read.
-        Err(Failure::OutputClosed) => Err(Failure::OutputClosed),
-        result if member.has_unprinted => result,
-        result => {
-            let done = timeout(CLOSE_MAX, member.flush_and_commit(console)).await;
-            let unanswered = |_| {
-                console.note(
-                    "warning: the last commit was not acknowledged; its records may be read again",
-                );
-                Ok(())
-            };
-            done.unwrap_or_else(unanswered).and(result)
-        }
-    };
-    let records = member.records;
-    match member.consumer.close().await {
-        Ok(()) => console.note(&format!("group {group}: ended")),
-        Err(error) => console.note(&format!("warning: {error}")),
+    member.close(result, console).await
+}
+
+/// A signal is the ordinary end only of `--follow`.
+fn result_of(interruption: Interruption, args: &ConsumeArgs) -> Result<(), Failure> {
+    let signal = interruption?;
+    if args.follow && args.count.is_none() {
+        return Ok(());
     }
-    result.map(|()| records)
+    Err(Failure::failed(format!(
+        "ended by {signal} before all records were read; the next run continues at the group's offsets"
+    )))
 }
 
 async fn join(args: &ConsumeArgs, group: &str, client: &Client) -> Result<Consumer, ConsumeError> {
@@ -142,57 +167,42 @@ async fn join(args: &ConsumeArgs, group: &str, client: &Client) -> Result<Consum
 
 /// Completes when a signal asks the command to end, such as the closing of the terminal, and fails
 /// at the deadline. The member then leaves at once.
-fn interruption(deadline: &Deadline) -> Result<impl Future<Output = Result<(), Failure>>, Failure> {
+fn interruption(deadline: &Deadline) -> Result<impl Future<Output = Interruption>, Failure> {
     let mut signals = EndSignals::watch()?;
-    Ok(deadline.limit(async move {
-        signals.next().await;
-        Ok(())
-    }))
+    Ok(deadline.limit(async move { Ok(signals.next().await) }))
 }
 
 impl Member<'_> {
+    /// Returns when reading has ended and all printed records are done, or when it cannot go on.
     async fn print_all(
         &mut self,
-        printer: &Printer,
+        printer: &mut Printer,
         console: &mut Console,
-        mut interrupted: Pin<&mut impl Future<Output = Result<(), Failure>>>,
+        mut interrupted: Pin<&mut impl Future<Output = Interruption>>,
     ) -> Result<(), Failure> {
-        while self.args.count.is_none_or(|count| self.records < count) {
-            match self.step(console, interrupted.as_mut()).await? {
-                Step::Interrupted(result) => return result,
-                Step::Event(None) => break,
-                Step::Commit => {
-                    // Do not let an unreachable coordinator delay an interrupt.
-                    tokio::select! {
-                        done = self.flush_and_commit(console) => done?,
-                        result = interrupted.as_mut() => return result,
-                    }
-                    if self.args.ends() && self.has_nothing_to_read().await {
-                        break;
-                    }
-                }
+        while self.ending.is_none() || self.output.waiting() > 0 {
+            let cause = match self.step(console, interrupted.as_mut()).await? {
+                Step::Interrupted(cause) => cause,
+                // A record that was cancelled halfway would be neither printed nor skipped.
                 Step::Event(Some(Ok(Event::Record(record)))) => {
-                    self.has_unprinted = true;
-                    let decoded = self.decoder.decode(&record).await?;
-                    printer.write(console.out(), &record, &decoded)?;
-                    self.has_unprinted = false;
-                    self.records += 1;
-                    self.idle.reset();
+                    self.handle_record(&record, printer, console).await;
+                    continue;
                 }
-                Step::Event(Some(Ok(Event::Group(event)))) => tokio::select! {
-                    handled = self.handle_group_event(&event, console) => handled?,
-                    result = interrupted.as_mut() => return result,
+                // Do not let an unreachable broker delay an interrupt.
+                step => tokio::select! {
+                    biased;
+                    handled = self.handle(step, console) => {
+                        handled?;
+                        continue;
+                    }
+                    cause = interrupted.as_mut() => cause,
                 },
-                // The consumer keeps retrying. With `--follow`, continue reading after the outage.
-                Step::Event(Some(Err(error @ ConsumeError::Unreachable { .. })))
-                    if self.args.follow =>
-                {
-                    console.note(&format!("warning: {}", trying_on(error)));
-                }
-                Step::Event(Some(Err(error))) => return Err(error.into()),
-            }
+            };
+            // The signal may have ended the reader of the output, too.
+            drop(self.await_reader(INTERRUPTED_WAIT_MAX, console).await);
+            return result_of(cause, self.args);
         }
-        Ok(())
+        self.ending.take().unwrap_or(Ok(()))
     }
 
     /// Waits for the next event. Flushes the output first, so that printed records are visible
@@ -200,41 +210,224 @@ impl Member<'_> {
     async fn step(
         &mut self,
         console: &mut Console,
-        mut interrupted: Pin<&mut impl Future<Output = Result<(), Failure>>>,
+        mut interrupted: Pin<&mut impl Future<Output = Interruption>>,
     ) -> io::Result<Step> {
-        let mut next = pin!(self.consumer.next_event());
-        let commits = &mut self.commits;
-        let idle = &mut self.idle;
+        let Self { consumer, commits, checks, idle, output, ending, .. } = self;
+        let mut next = pin!(consumer.next_event().fuse());
         poll_fn(|context| {
-            if let Poll::Ready(result) = interrupted.as_mut().poll(context) {
-                return Poll::Ready(Ok(Step::Interrupted(result)));
+            if let Poll::Ready(cause) = interrupted.as_mut().poll(context) {
+                return Poll::Ready(Ok(Step::Interrupted(cause)));
             }
             if commits.poll_tick(context).is_ready() {
                 return Poll::Ready(Ok(Step::Commit));
             }
+            if output.is_full() || (output.waiting() > 0 && checks.poll_tick(context).is_ready()) {
+                return Poll::Ready(Ok(Step::CheckOutput));
+            }
+            // A member that only waits for its reader goes on polling, so that it stays in its
+            // group.
             match next.as_mut().poll(context) {
+                Poll::Ready(None) | Poll::Pending if ending.is_some() => Poll::Pending,
                 Poll::Ready(event) => Poll::Ready(Ok(Step::Event(event))),
                 Poll::Pending => match console.poll_closed(context) {
                     Poll::Ready(error) => Poll::Ready(Err(error)),
-                    Poll::Pending => idle.poll_elapsed(context).map(Step::Interrupted).map(Ok),
+                    Poll::Pending => idle.poll_elapsed(context).map(Step::Idle).map(Ok),
                 },
             }
         })
         .await
     }
 
-    /// Flushes the output and commits the offsets of all printed records. A failed commit is
-    /// repeated with the next one.
-    async fn flush_and_commit(&mut self, console: &mut Console) -> Result<(), Failure> {
-        console.flush()?;
-        match self.consumer.commit().await {
-            Ok(()) => {}
-            Err(error @ CommitError::NotMember { .. }) => console.note(&format!(
-                "warning: {error}; what was not committed is read again, maybe by another member"
-            )),
-            Err(error) => console.note(&format!("warning: {error}")),
+    async fn handle(&mut self, step: Step, console: &mut Console) -> Result<(), Failure> {
+        match step {
+            Step::CheckOutput => {
+                self.output.advance(console)?;
+                let is_stalled = self.output.waiting() > 0 && self.output.stalled_for() > STALL_MAX;
+                if self.ending.is_some() && is_stalled {
+                    let time = values::time(STALL_MAX);
+                    return Err(Failure::failed(format!(
+                        "the reader of the output has taken nothing for {time}; it must read while this command runs"
+                    )));
+                }
+                // A full pipe never lets the loop wait, and timers need the task to yield.
+                yield_now().await;
+            }
+            Step::Commit => {
+                self.commit(console).await;
+                if self.ending.is_none() && self.args.ends() && self.has_nothing_to_read().await {
+                    self.end(Ok(()));
+                }
+            }
+            Step::Idle(Ok(())) => match self.has_unread().await {
+                Ok(true) => self.idle.reset(),
+                result => self.end(result.map(drop)),
+            },
+            Step::Idle(Err(failure)) => self.end(Err(failure)),
+            Step::Event(None) => self.end(Ok(())),
+            Step::Event(Some(Ok(Event::Group(event)))) => {
+                self.handle_group_event(&event, console).await?;
+            }
+            // The consumer keeps retrying. With `--follow`, continue reading after the outage.
+            Step::Event(Some(Err(error @ ConsumeError::Unreachable { .. })))
+                if self.args.follow =>
+            {
+                self.output.make_room_for_note()?;
+                console.note(&format!("warning: {}", trying_on(error)));
+            }
+            Step::Event(Some(Err(error))) => self.end(Err(error.into())),
+            Step::Interrupted(_) | Step::Event(Some(Ok(Event::Record(_)))) => {
+                unreachable!("`print_all` handles these steps")
+            }
         }
         Ok(())
+    }
+
+    /// Stops printing. The first result counts.
+    fn end(&mut self, result: Result<(), Failure>) {
+        self.ending.get_or_insert(result);
+    }
+
+    async fn handle_record(
+        &mut self,
+        record: &ConsumedRecord,
+        printer: &mut Printer,
+        console: &mut Console,
+    ) {
+        let until = self.args.until.and_then(|until| until.0.time());
+        if self.ending.is_some() {
+            self.output.skip(record);
+            // A revoked partition returns no further record anyway.
+            drop(self.consumer.pause(record.topic.as_str(), record.partition));
+        } else if until.is_some_and(|until| record.timestamp >= until) {
+            self.output.skip(record);
+        } else if !self.is_before_start(record)
+            && let Err(failure) = self.print(record, printer, console).await
+        {
+            self.output.skip(record);
+            self.end(Err(failure));
+        }
+    }
+
+    /// Whether the record is older than the time at which the group has begun a range.
+    fn is_before_start(&self, record: &ConsumedRecord) -> bool {
+        let is_older = |from: TimestampMs| record.timestamp < from;
+        self.args.ends() && self.args.from.0.time().is_some_and(is_older) && {
+            let topic = record.topic.clone();
+            self.uncommitted.contains(&GroupPartition { topic, partition: record.partition })
+        }
+    }
+
+    async fn print(
+        &mut self,
+        record: &ConsumedRecord,
+        printer: &mut Printer,
+        console: &mut Console,
+    ) -> Result<(), Failure> {
+        let decoded = self.decoder.decode(record).await?;
+        printer.write(self.output.out(console), record, &decoded)?;
+        self.repeated += u64::from(!self.output.add(record));
+        self.records += 1;
+        self.idle.reset();
+        if self.args.count == Some(self.records) {
+            self.output.expect_reader_to_end();
+            self.end(Ok(()));
+        }
+        Ok(())
+    }
+
+    /// Waits until all printed records are done, or for `wait_max`.
+    async fn await_reader(&mut self, wait_max: Duration, console: &mut Console) -> io::Result<()> {
+        let started_at = Instant::now();
+        loop {
+            self.output.advance(console)?;
+            if self.output.waiting() == 0 || started_at.elapsed() >= wait_max {
+                return Ok(());
+            }
+            self.checks.tick().await;
+        }
+    }
+
+    /// Commits the records that are done. A failed commit is repeated with the next one.
+    async fn commit(&mut self, console: &Console) {
+        let offsets = self.output.offsets();
+        // The consumer's own positions have also passed markers and aborted records.
+        let committed = match (self.output.is_all_done(), offsets.is_empty()) {
+            (true, _) => self.consumer.commit().await,
+            (false, false) => self.consumer.commit_offsets(offsets).await,
+            (false, true) => Ok(()),
+        };
+        match committed {
+            Ok(()) => self.output.committed(),
+            Err(error @ CommitError::NotMember { .. }) => {
+                self.output.committed();
+                console.note(&format!(
+                    "warning: {error}; what was not committed is read again, maybe by another member"
+                ));
+            }
+            Err(error) => console.note(&format!("warning: {error}")),
+        }
+    }
+
+    /// Commits, leaves the group, and turns the `result` of reading into that of the command.
+    async fn close(
+        mut self,
+        result: Result<(), Failure>,
+        console: &mut Console,
+    ) -> Result<MemberReport, Failure> {
+        let group = self.group;
+        let written = self.output.advance(console).and_then(|()| self.output.end_line());
+        if timeout(CLOSE_MAX, self.commit(console)).await.is_err() {
+            console.note(
+                "warning: the last commit was not acknowledged; its records may be read again",
+            );
+        }
+        let report = MemberReport { records: self.records, partitions: self.consumer.assignment() };
+        match self.consumer.close().await {
+            Ok(()) => console.note(&format!("group {group}: ended")),
+            Err(error) => console.note(&format!("warning: {error}")),
+        }
+        if self.repeated > 0 {
+            console.note(&format!(
+                "note: the group stays before the first record after --until, so it will read {} again",
+                values::count(self.repeated, "printed record")
+            ));
+        }
+        let waiting = self.output.waiting();
+        let left =
+            format!("group {group} will read {} again", values::count(waiting, "printed record"));
+        match (result, written) {
+            // A reader that ends `--follow` may still have the last record.
+            (Err(Failure::OutputClosed), _) if waiting > 1 || !self.args.follow => {
+                let text = format!("the reader of the output has ended early, so {left}");
+                Err(Failure::failed(text).with_hint("`--count` reads only a number of records"))
+            }
+            (Ok(()), Err(error)) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
+            (result, _) => {
+                if waiting > 0 {
+                    console.note(&format!("warning: {left}"));
+                }
+                result.map(|()| report)
+            }
+        }
+    }
+
+    /// See [`has_unread`]. A member that waits for its partitions has not read them either.
+    async fn has_unread(&self) -> Result<bool, Failure> {
+        let mut topics: BTreeMap<String, Positions> = BTreeMap::new();
+        for lag in self.consumer.lag() {
+            topics.entry(lag.topic.to_string()).or_default().0.insert(lag.partition, lag.position);
+        }
+        if topics.is_empty() {
+            return Ok(!self.has_nothing_to_read().await);
+        }
+        for (topic, positions) in topics {
+            if has_unread(self.client, ReadRequest { topic, ..self.args.request() }, positions)
+                .await?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Reports a group event. Commits before it gives up revoked partitions.
@@ -244,10 +437,23 @@ impl Member<'_> {
         console: &mut Console,
     ) -> Result<(), Failure> {
         let group = self.group;
+        self.output.make_room_for_note()?;
+        if let GroupEvent::Revoked { partitions, .. } | GroupEvent::Lost { partitions, .. } = event
+        {
+            self.output.forget(partitions);
+        }
         match event {
             GroupEvent::Assigned { partitions } => {
                 self.idle.reset();
                 for one in partitions {
+                    let partition =
+                        GroupPartition { topic: one.topic.clone(), partition: one.partition };
+                    if one.committed {
+                        self.uncommitted.remove(&partition);
+                    } else {
+                        self.output.begin(partition.clone(), one.offset);
+                        self.uncommitted.insert(partition);
+                    }
                     let why = if one.committed {
                         "where the group has committed"
                     } else {
@@ -260,7 +466,9 @@ impl Member<'_> {
                 }
             }
             GroupEvent::Revoking { partitions, .. } => {
-                self.flush_and_commit(console).await?;
+                self.await_reader(DRAIN_MAX / 2, console).await?;
+                self.commit(console).await;
+                self.output.forget(partitions);
                 console.note(&format!("group {group}: gives up {}", named(partitions)));
             }
             GroupEvent::Revoked { in_time: true, .. } => {}

@@ -8,11 +8,11 @@ use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Isolation;
 use thalweg_operations::read::{
-    Columns, Encoding, End, EndBefore, IsolationName, ReadRequest, Start, StartFrom,
+    Encoding, End, EndBefore, IsolationName, ReadRequest, Start, StartFrom,
 };
 use thalweg_operations::values;
 
-use super::format::Format;
+use super::format::{CsvArgs, Format};
 use crate::complete;
 use crate::connect::Connect;
 use crate::schema_registry::RegistryArgs;
@@ -23,7 +23,7 @@ const NEWEST_BYTES_MAX: usize = 512 * 1024 * 1024;
 /// Options of `thalweg consume`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Without --follow, --count and --exit-when-idle it ends at the end that the log has when it starts."
+    after_help = "Without --follow, --count and --exit-when-idle it ends at the end that the log has when it starts. It waits up to --timeout for open transactions before that end, and fails if its result is incomplete."
 )]
 pub(crate) struct ConsumeArgs {
     /// The topic (or --pattern)
@@ -40,7 +40,8 @@ pub(crate) struct ConsumeArgs {
     #[arg(long, value_name = "POSITION", default_value = "beginning", allow_hyphen_values = true)]
     pub(super) from: StartFrom,
 
-    /// Where to stop, written as for --from; the record at this position is not printed
+    /// Where to stop, written as for --from; the record at this position is not printed. Times
+    /// select exactly the records whose timestamps lie between them
     #[arg(long, value_name = "POSITION", conflicts_with = "follow", allow_hyphen_values = true)]
     pub(super) until: Option<EndBefore>,
 
@@ -70,17 +71,16 @@ pub(crate) struct ConsumeArgs {
     #[arg(long, value_name = "TIME", value_parser = thalweg_command::wait::parse)]
     pub(super) deadline: Option<Duration>,
 
-    /// The output format: value, json, csv, or a pattern such as '%k %v' with the fields %t topic,
-    /// %p partition, %o offset, %d date and time, %T time in ms, %k key, %v value, %h headers, %y
-    /// the type of a value with a schema. %#k, %#v and %#h show binary data as a number or in hex.
-    /// A line break follows each record, unless the pattern ends with \0 (a NUL) or \c (nothing)
+    /// The output format: value, json (keeps every byte), json-object (the value is a JSON object),
+    /// csv, or a pattern such as '%k %v' with the fields %t topic, %p partition, %o offset, %d date
+    /// and time, %T time in ms, %k key, %v value, %h headers, %y the type of a value with a schema.
+    /// %#k, %#v and %#h show binary data as a number or in hex. A line break follows each record,
+    /// unless the pattern ends with \0 (a NUL) or \c (nothing)
     #[arg(long, value_name = "FORMAT")]
     pub(super) format: Option<Format>,
 
-    /// With --format csv: these fields of JSON values instead of the whole value, such as
-    /// id,customer.name
-    #[arg(long, value_name = "PATHS", requires = "format")]
-    pub(super) columns: Option<Columns>,
+    #[command(flatten)]
+    pub(super) csv: CsvArgs,
 
     /// How keys, values and headers are printed (default: readable on a terminal, but text in a
     /// pipe and in JSON)

@@ -3,16 +3,21 @@
 use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::task::Poll;
+use std::time::Duration;
 
+use regex::Regex;
 use thalweg_client::{Client, ConsumeError, ConsumedRecord, StartAt};
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
+use thalweg_operations::export::ExportedRecords;
 use thalweg_operations::failure::{Failure, trying_on};
-use thalweg_operations::read::{Gap, RangeReader, ReadRequest, Start};
+use thalweg_operations::read::{Gap, RangeReader, ReadRequest, Reason, Start};
 
 use super::deadline::{Deadline, IdleTimer};
 use super::format::{Format, Printer};
+use super::member;
 use super::options::{ConsumeArgs, TopicsToRead};
+use super::unread::{has_unread, refuse_held_back, transaction_wait};
 use crate::connect::Connect;
 use crate::schema_registry::{WarningDecoder, printed_encoding};
 
@@ -28,7 +33,7 @@ impl ConsumeArgs {
         result
     }
 
-    async fn read(self, console: &mut Console) -> Result<(), Failure> {
+    async fn read(mut self, console: &mut Console) -> Result<(), Failure> {
         let client = self.client()?;
         // It begins after a prompt for the password, whose interruption would spoil the terminal.
         let deadline = Deadline::start(self.deadline, &client)?;
@@ -37,26 +42,60 @@ impl ConsumeArgs {
         } else {
             Format::Value
         });
-        let encoding = printed_encoding(self.encoding, format == Format::Json, console);
-        let decoder = self.registry.decoder(&client)?;
+        // An age must mean the same time for each step of the command.
+        self.from.0 = self.from.0.fixed();
+        if let Some(until) = &mut self.until {
+            until.0 = until.0.fixed();
+        }
+        let encoding = printed_encoding(self.encoding, format.is_json(), console);
+        let registry = self.registry.decoder(&client)?;
         let decoder =
-            self.registry.for_printing(&decoder, |raw| format.parts(raw), encoding, console);
-        let printer = Printer::new(format.with(self.columns.as_ref(), encoding)?, encoding);
-        let Some(group) = &self.group else {
-            let reading = self.read_assigned(&client, &printer, decoder, &deadline, console);
-            return deadline.limit(reading).await;
+            self.registry.for_printing(&registry, |raw| format.parts(raw), encoding, console);
+        let mut printer = Printer::new(format, &self.csv, encoding)?;
+        let request = match &self.group {
+            Some(group) => self.request_of(group),
+            None => self.request(),
         };
-        deadline.limit(self.check_for_group(&client)).await?;
+        let count_max = self.count.unwrap_or(u64::MAX);
+        let records = ExportedRecords::Range { request: &request, count_max };
+        let records = self.topic.is_some().then_some(records);
+        deadline.limit(printer.prepare(&client, records, &registry)).await?;
+        if let Some(group) = &self.group {
+            self.read_in_group(group, &client, &mut printer, decoder, &deadline, console).await?;
+        } else {
+            let reading = self.read_assigned(&client, &mut printer, decoder, &deadline, console);
+            deadline.limit(reading).await?;
+        }
+        printer.finish()
+    }
+
+    async fn read_in_group(
+        &self,
+        group: &str,
+        client: &Client,
+        printer: &mut Printer,
+        decoder: WarningDecoder,
+        deadline: &Deadline,
+        console: &mut Console,
+    ) -> Result<(), Failure> {
+        deadline.limit(self.check_for_group(client)).await?;
+        let wait_max = transaction_wait(self.connect.timeout, console);
+        let held = deadline.limit(self.await_transactions(client, wait_max)).await?;
         printer.begin(console.out())?;
-        let result =
-            super::member::read(&self, group, &client, &printer, decoder, &deadline, console).await;
         console.flush()?;
-        let records = result?;
+        let read = member::read(self, group, client, printer, decoder, deadline, console).await?;
         if self.follow {
             return Ok(());
         }
-        let has_noted_gaps = self.note_gaps(console, &self.gaps_of_group(&client, group).await);
-        if !has_noted_gaps && records == 0 {
+        let has_noted_gaps = self.note_deleted(console, &self.gaps_of_group(client, group).await);
+        for (topic, gaps) in held.iter().filter(|_| self.count != Some(read.records)) {
+            let is_own = |gap: &&Gap| {
+                let mut own = read.partitions.iter();
+                own.any(|it| it.topic.as_str() == topic && it.partition.get() == gap.partition)
+            };
+            refuse_held_back(topic, gaps.iter().filter(is_own))?;
+        }
+        if !has_noted_gaps && read.records == 0 {
             console.note(&format!(
                 "note: nothing of {} was left for this member; `thalweg group describe {group}` shows where the group stands",
                 self.subject()
@@ -65,8 +104,40 @@ impl ConsumeArgs {
         Ok(())
     }
 
+    /// Waits for the transactions that hold back records of a member with an end. Returns the gaps
+    /// that remain in each topic.
+    async fn await_transactions(
+        &self,
+        client: &Client,
+        wait_max: Duration,
+    ) -> Result<Vec<(String, Vec<Gap>)>, Failure> {
+        let topics = match self.subject() {
+            _ if !self.ends() => Vec::new(),
+            TopicsToRead::Topic(topic) => vec![topic.to_owned()],
+            TopicsToRead::Pattern(pattern) => matching_topics(client, pattern).await?,
+        };
+        let mut ranges = Vec::new();
+        for topic in topics {
+            let start = Start::At(StartAt::Earliest);
+            ranges.extend(ReadRequest { topic, start, ..self.request() }.ranges(client).await?);
+        }
+        client.await_transactions(&mut ranges, wait_max).await?;
+        let by_topic = ranges.chunk_by(|one, next| one.topic == next.topic);
+        Ok(by_topic.map(|ranges| (ranges[0].topic.to_string(), Gap::in_ranges(ranges))).collect())
+    }
+
+    fn request_of(&self, group: &str) -> ReadRequest {
+        let start = Start::Group { name: group.to_owned(), otherwise: self.from.0 };
+        ReadRequest { start, ..self.request() }
+    }
+
+    /// Says which records no longer exist. Returns whether there are any.
+    fn note_deleted(&self, console: &Console, gaps: &[Gap]) -> bool {
+        self.note_gaps(console, gaps.iter().filter(|gap| gap.reason == Reason::Deleted))
+    }
+
     /// Says which records were left out. Returns whether there are any.
-    fn note_gaps(&self, console: &Console, gaps: &[Gap]) -> bool {
+    fn note_gaps<'a>(&self, console: &Console, gaps: impl IntoIterator<Item = &'a Gap>) -> bool {
         let lines = Gap::describe_all(self.topic.as_deref().unwrap_or_default(), gaps);
         for line in &lines {
             console.note(&format!("note: not read: {line}"));
@@ -97,9 +168,7 @@ impl ConsumeArgs {
     /// found out.
     async fn gaps_of_group(&self, client: &Client, group: &str) -> Vec<Gap> {
         let TopicsToRead::Topic(_) = self.subject() else { return Vec::new() };
-        let start = Start::Group { name: group.to_owned(), otherwise: self.from.0 };
-        let request = ReadRequest { start, ..self.request() };
-        Gap::in_ranges(&request.ranges(client).await.unwrap_or_default())
+        Gap::in_ranges(&self.request_of(group).ranges(client).await.unwrap_or_default())
     }
 
     /// Reports an unreachable broker or an unknown topic or offset at once, instead of joining the
@@ -119,13 +188,15 @@ impl ConsumeArgs {
     async fn read_assigned(
         &self,
         client: &Client,
-        printer: &Printer,
+        printer: &mut Printer,
         mut decoder: WarningDecoder,
         deadline: &Deadline,
         console: &mut Console,
     ) -> Result<(), Failure> {
         let mut records = 0;
-        let mut reader = RangeReader::open(client, &self.request()).await?;
+        let transaction_wait = transaction_wait(self.connect.timeout, console);
+        let request = ReadRequest { transaction_wait, ..self.request() };
+        let mut reader = RangeReader::open(client, &request).await?;
         printer.begin(console.out())?;
         // Gaps are usually reported after the last record. A read that may never end reports them
         // first.
@@ -133,10 +204,13 @@ impl ConsumeArgs {
         if waits {
             self.note_gaps(console, reader.gaps());
         }
-        let mut idle = IdleTimer::new(self.exit_when_idle, client);
+        let mut idle = IdleTimer::new(self.exit_when_idle.filter(|_| waits), client);
         while self.count.is_none_or(|count| records < count) {
             deadline.check()?;
             match next(&mut reader, &mut idle, console).await? {
+                None if waits && has_unread(client, self.request(), reader.positions()).await? => {
+                    idle.reset();
+                }
                 None => break,
                 Some(Ok(record)) => {
                     let decoded = decoder.decode(&record).await?;
@@ -158,12 +232,22 @@ impl ConsumeArgs {
         if waits {
             return Ok(());
         }
-        let has_noted_gaps = self.note_gaps(console, reader.gaps());
+        let has_noted_gaps = self.note_deleted(console, reader.gaps());
+        if self.count != Some(records) && self.last != Some(0) {
+            refuse_held_back(&request.topic, reader.gaps())?;
+        }
         if !has_noted_gaps && records == 0 && self.last != Some(0) {
             self.note_no_record(console);
         }
         Ok(())
     }
+}
+
+/// The topics that a group with this pattern reads. The coordinator refuses an invalid pattern.
+async fn matching_topics(client: &Client, pattern: &str) -> Result<Vec<String>, Failure> {
+    let Ok(whole_name) = Regex::new(&format!("^(?:{pattern})$")) else { return Ok(Vec::new()) };
+    let names = client.admin().list_topics().await?.into_iter().map(|topic| topic.name);
+    Ok(names.filter(|name| whole_name.is_match(name)).collect())
 }
 
 /// Waits for the next record. Flushes the output first, and returns an error if the reader of the

@@ -10,20 +10,19 @@ use thalweg_command::console::{Console, Paint};
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
 use thalweg_operations::clock::Started;
+use thalweg_operations::export::ExportedRecords;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::find::{
     self, FieldTest, FindRequest, FindSummary, Finder, Hit, Line, PROGRESS_INTERVAL, SearchKey,
 };
-use thalweg_operations::read::{
-    Columns, Encoding, EndBefore, IsolationName, JsonRecord, StartFrom,
-};
+use thalweg_operations::read::{Encoding, EndBefore, IsolationName, JsonRecord, Reason, StartFrom};
 use thalweg_operations::values::{self, printable};
 use thalweg_registry_client::{DecodedRecord, Decoder};
 
 use super::text;
 use crate::complete;
 use crate::connect::Connect;
-use crate::consume::{Format, Printer};
+use crate::consume::{CsvArgs, Format, HELD_BACK_HINT, Printer, transaction_wait};
 use crate::schema_registry::{RegistryArgs, WarningDecoder, printed_encoding};
 
 /// Options of `thalweg find`.
@@ -31,7 +30,7 @@ use crate::schema_registry::{RegistryArgs, WarningDecoder, printed_encoding};
 #[command(
     group = ArgGroup::new("condition").required(true).multiple(true),
     after_help = "A record must meet all conditions. A key is looked up in an index; without a key the brokers read the whole \
-    range. The exit code is 1 if a part of the topic is damaged or unavailable. Ctrl-C prints the cursor for --resume."
+    range. The exit code is 0 only if the search is complete, or has found --count hits. Ctrl-C prints the cursor for --resume."
 )]
 pub(crate) struct FindArgs {
     /// The topic
@@ -68,7 +67,8 @@ pub(crate) struct FindArgs {
     #[arg(long, value_name = "POSITION", default_value = "beginning", allow_hyphen_values = true)]
     from: StartFrom,
 
-    /// Search only before this position, written as for --from
+    /// Search only before this position, written as for --from. Times select exactly the records
+    /// whose timestamps lie between them
     #[arg(long, value_name = "POSITION", default_value = "end", allow_hyphen_values = true)]
     until: EndBefore,
 
@@ -76,13 +76,14 @@ pub(crate) struct FindArgs {
     #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
     partition: Option<i32>,
 
-    /// Stop after this number of hits
-    #[arg(short = 'n', long, value_name = "HITS", default_value = "100", value_parser = clap::value_parser!(u64).range(1..))]
-    count: u64,
+    /// Stop after this number of hits (default: no limit, but 100 on a terminal without --format)
+    #[arg(short = 'n', long, value_name = "HITS", value_parser = clap::value_parser!(u64).range(1..))]
+    count: Option<u64>,
 
-    /// Stop when the brokers have read about this much
-    #[arg(long, value_name = "SIZE", default_value = "10GiB", value_parser = find::bytes_max)]
-    bytes_max: u64,
+    /// Stop when the brokers have read about this much (default: no limit, but 10GiB on a terminal
+    /// without --format)
+    #[arg(long, value_name = "SIZE", value_parser = find::bytes_max)]
+    bytes_max: Option<u64>,
 
     /// Continue a search with the same options at the cursor that it has printed
     #[arg(long, value_name = "CURSOR")]
@@ -96,15 +97,13 @@ pub(crate) struct FindArgs {
     #[arg(long)]
     no_groups: bool,
 
-    /// Print only the records, as `thalweg consume` does: value, json, csv, or a pattern such as
-    /// '%p %o %v'
+    /// Print only the records, as `thalweg consume` does: value, json, json-object, csv, or a
+    /// pattern such as '%p %o %v'
     #[arg(long, value_name = "FORMAT")]
     format: Option<Format>,
 
-    /// With --format csv: these fields of JSON values instead of the whole value, such as
-    /// id,customer.name
-    #[arg(long, value_name = "PATHS", requires = "format")]
-    columns: Option<Columns>,
+    #[command(flatten)]
+    csv: CsvArgs,
 
     /// How keys, values and headers are printed (default: readable on a terminal, but text in a
     /// pipe and in JSON)
@@ -123,6 +122,9 @@ struct Ending {
     summary: FindSummary,
     /// The signal that has stopped the search.
     signal: Option<&'static str>,
+    hits_max: u64,
+    /// Whether the output has all values of the hits.
+    printed: Result<(), Failure>,
 }
 
 impl FindArgs {
@@ -134,11 +136,17 @@ impl FindArgs {
         let ending = runtime.block_on(self.search(console, &spinner));
         runtime.shutdown_background();
         spinner.finish_and_clear();
-        self.print_summary(console, &ending?)
+        self.print_summary(console, ending?)
     }
 
     /// The search that the options describe.
-    fn request(&self, decoder: Decoder) -> FindRequest {
+    fn request(&self, decoder: Decoder, console: &Console) -> FindRequest {
+        // Only a person who reads the hits wants a search to stop by itself.
+        let mut default = FindRequest::new(&self.topic);
+        if !console.is_terminal() || self.format.is_some() {
+            default.hits_max = u64::MAX;
+            default.bytes_max = u64::MAX;
+        }
         FindRequest {
             topic: self.topic.clone(),
             key: self
@@ -153,10 +161,11 @@ impl FindArgs {
             from: self.from.0,
             until: self.until.0,
             partition: self.partition,
-            hits_max: self.count,
-            bytes_max: self.bytes_max,
+            hits_max: self.count.unwrap_or(default.hits_max),
+            bytes_max: self.bytes_max.unwrap_or(default.bytes_max),
             resume: self.resume.clone(),
             isolation: self.isolation.into(),
+            transaction_wait: transaction_wait(self.connect.timeout, console),
             with_groups: !self.no_groups && self.format.is_none(),
             decoder,
         }
@@ -167,7 +176,8 @@ impl FindArgs {
     }
 
     fn encoding(&self, console: &Console) -> Encoding {
-        let is_json = self.prints_json(console) || self.format == Some(Format::Json);
+        let is_json =
+            self.prints_json(console) || self.format.as_ref().is_some_and(Format::is_json);
         printed_encoding(self.encoding, is_json, console)
     }
 
@@ -177,15 +187,19 @@ impl FindArgs {
         spinner: &ProgressBar,
     ) -> Result<Ending, Failure> {
         let client = self.connect.client()?;
-        let request = self.request(self.registry.decoder(&client)?);
+        let request = self.request(self.registry.decoder(&client)?, console);
         let encoding = self.encoding(console);
         let parts = |raw| self.format.as_ref().map(|format| format.parts(raw)).unwrap_or_default();
         let mut decoder = self.registry.for_printing(&request.decoder, parts, encoding, console);
-        let format = self.format.clone().map(|format| format.with(self.columns.as_ref(), encoding));
-        let printer = format.transpose()?.map(|format| Printer::new(format, encoding));
-        let printer = printer.as_ref();
+        let printer = self.format.clone().map(|format| Printer::new(format, &self.csv, encoding));
+        let mut printer = printer.transpose()?;
         let mut finder = Finder::start(&client, &request).await?;
-        printer.map_or(Ok(()), |printer| printer.begin(console.out()))?;
+        if let Some(printer) = &mut printer {
+            printer
+                .prepare(&client, Some(ExportedRecords::Hits(&request)), &request.decoder)
+                .await?;
+            printer.begin(console.out())?;
+        }
         let mut signals = EndSignals::watch()?;
         let mut reported: Option<Started> = None;
         let signal = loop {
@@ -195,7 +209,7 @@ impl FindArgs {
                 hits = finder.next() => hits?,
             };
             let Some(hits) = hits else { break None };
-            self.print_hits(console, spinner, printer, &mut decoder, &hits).await?;
+            self.print_hits(console, spinner, printer.as_mut(), &mut decoder, &hits).await?;
             spinner.set_message(finder.progress().to_string());
             let is_due = reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL);
             if is_due && self.prints_json(console) {
@@ -204,15 +218,17 @@ impl FindArgs {
                 reported = Some(Started::now());
             }
         };
-        self.print_hits(console, spinner, printer, &mut decoder, &finder.take_held()).await?;
-        Ok(Ending { summary: finder.summary(), signal })
+        self.print_hits(console, spinner, printer.as_mut(), &mut decoder, &finder.take_held())
+            .await?;
+        let printed = printer.as_ref().map_or(Ok(()), Printer::finish);
+        Ok(Ending { summary: finder.summary(), signal, hits_max: request.hits_max, printed })
     }
 
     async fn print_hits(
         &self,
         console: &mut Console,
         spinner: &ProgressBar,
-        printer: Option<&Printer>,
+        mut printer: Option<&mut Printer>,
         decoder: &mut WarningDecoder,
         hits: &[Hit],
     ) -> Result<(), Failure> {
@@ -221,7 +237,7 @@ impl FindArgs {
         for hit in hits {
             let decoded = decoder.decode(&hit.record).await?;
             spinner.suspend(|| {
-                match printer {
+                match &mut printer {
                     Some(printer) => printer.write(console.out(), &hit.record, &decoded)?,
                     None => self.print_hit(console, hit, &decoded)?,
                 }
@@ -248,8 +264,8 @@ impl FindArgs {
         Ok(())
     }
 
-    fn print_summary(&self, console: &mut Console, ending: &Ending) -> Result<(), Failure> {
-        let Ending { summary, signal } = ending;
+    fn print_summary(&self, console: &mut Console, ending: Ending) -> Result<(), Failure> {
+        let Ending { ref summary, signal, hits_max, printed } = ending;
         if self.prints_json(console) {
             console.json(&Line::End(summary))?;
             console.flush()?;
@@ -257,12 +273,37 @@ impl FindArgs {
             if let Some(error) = &summary.groups_error {
                 console.note(&format!("warning: groups may be missing: {}", printable(error)));
             }
-            console.note(&text::summary(&self.topic, summary, self.count, signal.is_some()));
+            console.note(&text::summary(&self.topic, summary, hits_max, signal.is_some()));
         }
+        self.check_complete(summary, signal).and(printed)
+    }
+
+    /// Fails unless the output has every hit that still exists, or the number that was asked for.
+    fn check_complete(&self, summary: &FindSummary, signal: Option<&str>) -> Result<(), Failure> {
         let failures = text::failures(&self.topic, &summary.gaps);
         let undecoded = summary.undecoded.as_ref().filter(|it| it.is_failure);
         let undecoded = undecoded.map(|it| printable(&it.to_string()));
         let interruption = signal.map(|signal| format!("ended by {signal}"));
-        failures.or(undecoded).or(interruption).map_or(Ok(()), |text| Err(Failure::failed(text)))
+        if let Some(text) = failures.or(undecoded).or(interruption) {
+            return Err(Failure::failed(text));
+        }
+        let has_gap = |reason| summary.gaps.iter().any(|gap| gap.reason == reason);
+        let incomplete = |cause: &str| Failure::failed(format!("hits may be missing: {cause}"));
+        if self.count == Some(summary.progress.hits) {
+            Ok(())
+        } else if has_gap(Reason::OpenTransaction) {
+            Err(incomplete("an open transaction holds back records").with_hint(HELD_BACK_HINT))
+        } else if summary.undecoded.is_some() && !self.registry.is_off() {
+            Err(incomplete("records seem to have a schema that the registry lacks")
+                .with_hint("`--schema-registry URL` names their registry, and `--schema-registry off` accepts a search of their bytes"))
+        } else if !has_gap(Reason::Limit) {
+            Ok(())
+        } else if self.bytes_max.is_some() {
+            Err(incomplete("the search has stopped at a limit")
+                .with_hint("continue it with `--resume`"))
+        } else {
+            // A person reads the summary, and has made no mistake.
+            Err(Failure::Logged(1))
+        }
     }
 }

@@ -54,7 +54,11 @@ fn parts(ran: &Ran) -> (Vec<Value>, Value) {
 }
 
 fn find(broker: &Broker, options: &str) -> (Vec<Value>, Value) {
-    parts(&line(broker, &format!("find events {options} --output json")).good())
+    let ran = line(broker, &format!("find events {options} --output json"));
+    let (hits, end) = parts(&ran);
+    let lacks_hits = options.contains("--bytes-max") && end["complete"] == false;
+    assert_eq!(ran.code, i32::from(lacks_hits), "{ran:?}");
+    (hits, end)
 }
 
 /// The partitions and offsets of records, sorted.

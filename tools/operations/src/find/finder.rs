@@ -198,9 +198,6 @@ impl Finder {
         if is_bounded && self.search.is_complete() && self.search.progress().offsets_searched == 0 {
             hints.push("the range is empty; a bare number is an offset, and a time is written as 2018-02-01 or @1517443200000".to_owned());
         }
-        if matches!(self.request.until, StartAt::Time(_) | StartAt::Ago(_)) {
-            hints.push("each partition was searched up to its first record of the end time or later; if timestamps are out of order, search without an end".to_owned());
-        }
         if let (StartAt::Earliest, deleted @ 1..) =
             (self.request.from, self.search.deleted_offsets())
         {

@@ -1,5 +1,7 @@
 //! The description of a search.
 
+use std::time::Duration;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -38,6 +40,8 @@ pub struct FindRequest {
     pub bytes_max: u64,
     pub resume: Option<SearchCursor>,
     pub isolation: Isolation,
+    /// How long the search waits for the open transactions that hold back its records.
+    pub transaction_wait: Duration,
     /// Whether to look up which groups have passed the hits.
     pub with_groups: bool,
     /// With a registry, the conditions apply to the JSON of keys and values that have a schema.
@@ -61,6 +65,7 @@ impl FindRequest {
             bytes_max: 10 << 30,
             resume: None,
             isolation: Isolation::ReadCommitted,
+            transaction_wait: Duration::ZERO,
             with_groups: true,
             decoder: Decoder::default(),
         }
@@ -72,6 +77,7 @@ impl FindRequest {
             .start_at(self.from)
             .stop_before(self.until)
             .isolation(self.isolation)
+            .transaction_wait(self.transaction_wait)
             .hits_max(self.hits_max)
             .bytes_max(self.bytes_max);
         if let Some(partition) = self.partition {

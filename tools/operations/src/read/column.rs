@@ -1,5 +1,6 @@
 //! Chosen fields of JSON values, as the columns of a table.
 
+use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use thalweg_protocol::filter::fields_at;
@@ -18,10 +19,11 @@ pub struct ValueColumn {
 }
 
 impl ValueColumn {
-    /// Like [`Self::cell`], but `None` for null, which CSV could not tell from the string "null".
-    pub(super) fn csv_cell(&self, document: &[u8]) -> Option<String> {
-        self.cell(document)
-            .filter(|cell| cell != "null" || fields_at(document, &self.path).concat() != b"null")
+    /// Like [`Self::cell`], but empty for null, which CSV could not tell from the string "null".
+    pub(crate) fn csv_cell(&self, document: &[u8]) -> Option<String> {
+        let cell = self.cell(document)?;
+        let is_null = cell == "null" && fields_at(document, &self.path).concat() == b"null";
+        Some(if is_null { String::new() } else { cell })
     }
 
     /// The field of a JSON document: the content of a string, or else its JSON. Several fields
@@ -63,6 +65,32 @@ impl FromStr for Columns {
             ));
         }
         Ok(Self(columns))
+    }
+}
+
+/// The columns that a user has asked for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ColumnChoice {
+    Named(Columns),
+    /// A column for each top-level field of the values. Written as `all`.
+    All,
+}
+
+impl FromStr for ColumnChoice {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if text.trim() == "all" {
+            return Ok(Self::All);
+        }
+        let columns: Columns = text.parse()?;
+        let mut headings = BTreeSet::new();
+        match columns.0.iter().find(|column| !headings.insert(&column.heading)) {
+            Some(column) => {
+                Err(format!("{} is named twice; name each column once", column.heading))
+            }
+            None => Ok(Self::Named(columns)),
+        }
     }
 }
 

@@ -137,6 +137,31 @@ impl From<&Decoded> for RecordSchema {
 /// Name and value of a header.
 type JsonHeader<'a> = (Cow<'a, str>, Option<Cow<'a, str>>);
 
+/// The headers of a record as text, with the same fields as in a [`JsonRecord`].
+#[derive(Debug, Serialize)]
+pub(crate) struct JsonHeaders<'a> {
+    headers: Vec<JsonHeader<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    headers_base64: Option<Vec<JsonHeader<'a>>>,
+}
+
+impl<'a> JsonHeaders<'a> {
+    pub(crate) fn of(record: &'a ConsumedRecord) -> Self {
+        let is_binary = record.headers.iter().any(|header| exact(header.value).is_some());
+        Self {
+            headers: headers(record, String::from_utf8_lossy),
+            headers_base64: is_binary.then(|| headers(record, base64)),
+        }
+    }
+}
+
+fn headers<'a>(
+    record: &'a ConsumedRecord,
+    show: impl Fn(&'a [u8]) -> Cow<'a, str>,
+) -> Vec<JsonHeader<'a>> {
+    record.headers.iter().map(|header| (header.key_text(), header.value.map(&show))).collect()
+}
+
 impl<'a> JsonRecord<'a> {
     /// The record in the form for JSON, which `produce --format json` can read.
     pub fn new(record: &'a ConsumedRecord, decoded: &'a DecodedRecord, encoding: Encoding) -> Self {
@@ -144,11 +169,11 @@ impl<'a> JsonRecord<'a> {
         let show =
             |bytes: &'a [u8]| if is_text { String::from_utf8_lossy(bytes) } else { base64(bytes) };
         let exact = |bytes: Option<&[u8]>| exact(bytes.filter(|_| is_text));
-        let headers = |show: &dyn Fn(&'a [u8]) -> Cow<'a, str>| -> Vec<JsonHeader<'a>> {
-            let headers = record.headers.iter();
-            headers.map(|header| (header.key_text(), header.value.map(show))).collect()
+        let JsonHeaders { headers, headers_base64 } = if is_text {
+            JsonHeaders::of(record)
+        } else {
+            JsonHeaders { headers: headers(record, show), headers_base64: None }
         };
-        let has_exact_headers = record.headers.iter().any(|header| exact(header.value).is_some());
         let part = |bytes: Option<&'a [u8]>, json: Option<&'a str>| match json {
             Some(json) => (Some(json.into()), bytes.map(|bytes| STANDARD.encode(bytes))),
             None => (bytes.map(show), exact(bytes)),
@@ -162,17 +187,17 @@ impl<'a> JsonRecord<'a> {
             timestamp: record.timestamp.get(),
             key,
             value,
-            headers: headers(&show),
+            headers,
             encoding: (!is_text).then_some("base64"),
             key_base64,
             value_base64,
-            headers_base64: has_exact_headers.then(|| headers(&|bytes| base64(bytes))),
+            headers_base64,
             key_schema: decoded.key.as_ref().map(Into::into),
             value_schema: decoded.value.as_ref().map(Into::into),
         }
     }
 }
 
-fn base64(bytes: &[u8]) -> Cow<'static, str> {
+fn base64(bytes: &[u8]) -> Cow<'_, str> {
     STANDARD.encode(bytes).into()
 }

@@ -2,10 +2,9 @@
 //! record, or new records as they arrive.
 //!
 //! Owns where reading starts and ends, the account of the offsets that a reader does not get, and
-//! the forms of a record in JSON and CSV. Never commits an offset.
+//! the form of a record in JSON. Never commits an offset.
 
 mod column;
-mod export;
 mod gap;
 mod json;
 mod page;
@@ -17,9 +16,9 @@ mod selection;
 mod single;
 mod start;
 
-pub use column::{Columns, ValueColumn};
-pub use export::CsvRows;
+pub use column::{ColumnChoice, Columns, ValueColumn};
 pub use gap::{Gap, Reason};
+pub(crate) use json::JsonHeaders;
 pub use json::{Encoding, JsonRecord};
 pub use page::{RecordPage, newest, page};
 pub(crate) use path::{parse_path, quoted};

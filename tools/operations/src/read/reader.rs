@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use thalweg_client::{Client, ConsumeError, ConsumedRecord, Consumer, PartitionRange, StartAt};
+use thalweg_client::{
+    Client, ConsumeError, ConsumedRecord, Consumer, PartitionIndex, PartitionRange, StartAt,
+};
 use tokio::time::timeout;
 
 use super::gap::Gap;
@@ -27,6 +29,9 @@ pub struct RangeReader {
     memory: Option<Reservation>,
     rest: Rest,
     gaps: Vec<Gap>,
+    /// The ranges of a reader without an end. Their times apply only to the records that the logs
+    /// had at its start: it returns every record that arrives later.
+    followed: BTreeMap<PartitionIndex, PartitionRange>,
 }
 
 #[derive(Debug)]
@@ -60,7 +65,10 @@ impl RangeReader {
                 return Self::open_newest(client, request, &ranges, count).await;
             }
             let rest = Rest::Consumer(Box::new(consumer(client, request, &ranges).await?));
-            Ok(Self { backlog: VecDeque::new(), memory: None, rest, gaps: Gap::in_ranges(&ranges) })
+            let gaps = Gap::in_ranges(&ranges);
+            let followed = ranges.into_iter().filter(|_| request.end == End::Never);
+            let followed = followed.map(|range| (range.partition, range)).collect();
+            Ok(Self { backlog: VecDeque::new(), memory: None, rest, gaps, followed })
         })
     }
 
@@ -92,7 +100,7 @@ impl RangeReader {
         };
         let backlog = newest.records.into();
         let memory = Some(newest.memory);
-        Ok(Self { backlog, memory, rest, gaps: newest.gaps })
+        Ok(Self { backlog, memory, rest, gaps: newest.gaps, followed: BTreeMap::new() })
     }
 
     /// The requested offsets that could not be read when the reader was opened. A reader that
@@ -110,7 +118,16 @@ impl RangeReader {
         }
         match (self.backlog.pop_front(), &mut self.rest) {
             (Some(record), _) => Some(Ok(record)),
-            (None, Rest::Consumer(consumer)) => consumer.next().await,
+            (None, Rest::Consumer(consumer)) => loop {
+                let next = consumer.next().await;
+                let Some(Ok(record)) = &next else { return next };
+                let is_too_old = |range: &PartitionRange| {
+                    record.offset < range.log.end && !range.times.contains(record.timestamp)
+                };
+                if !self.followed.get(&record.partition).is_some_and(is_too_old) {
+                    return next;
+                }
+            },
             (None, Rest::Nothing(_)) => None,
         }
     }

@@ -1,13 +1,14 @@
 //! The description of the records to read, its check against the topic, and its offsets.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use thalweg_client::{
     Client, ConsumerBuilder, DescribedPartition, ErrorCode, Isolation, Offset, PartitionIndex,
-    PartitionRange, StartAt,
+    PartitionRange, StartAt, TimeRange,
 };
 
 use super::positions::Positions;
@@ -26,6 +27,10 @@ pub struct ReadRequest {
     pub start: Start,
     pub end: End,
     pub isolation: Isolation,
+    /// How long a read with an end waits for the open transactions that hold back its records.
+    pub transaction_wait: Duration,
+    /// Leaves out the records of other times, in addition to a start and an end that are times.
+    pub times: TimeRange,
     /// The rack whose replicas are read instead of the leaders.
     pub rack: Option<String>,
     /// `None` for the consumer's default.
@@ -55,7 +60,8 @@ pub enum Start {
 pub enum End {
     /// The end that each partition has when reading starts.
     Now,
-    /// This position in each partition, but not beyond [`Self::Now`].
+    /// This position in each partition, but not beyond [`Self::Now`]. A time selects all older
+    /// records, wherever they are in the log.
     Before(StartAt),
     Never,
 }
@@ -92,6 +98,8 @@ impl ReadRequest {
             start: Start::At(StartAt::Earliest),
             end: End::Now,
             isolation: Isolation::ReadCommitted,
+            transaction_wait: Duration::ZERO,
+            times: TimeRange::ALL,
             rack: None,
             prefetch_bytes_max: Some(1024 * 1024),
             newest_bytes_max: 16 * 1024 * 1024,
@@ -130,6 +138,7 @@ impl ReadRequest {
             let until = if let End::Before(place) = self.end { place } else { StartAt::Latest };
             let mut ranges = client.ranges(topic, &partitions, from, until, self.isolation).await?;
             for range in &mut ranges {
+                range.times = range.times.intersection(self.times);
                 let Some(&offset) = positions.get(&range.partition) else { continue };
                 // Open transactions do not lower the high watermark, and a new leader reports it
                 // only once it is known.
@@ -144,6 +153,12 @@ impl ReadRequest {
                     ));
                 }
                 range.start_at(offset);
+                if matches!(self.start, Start::Group { .. }) {
+                    range.times = range.times.without_start();
+                }
+            }
+            if self.end != End::Never {
+                client.await_transactions(&mut ranges, self.transaction_wait).await?;
             }
             Ok(ranges)
         })

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::model::{AwkwardTopic, Days, OffsetState, Omission};
+use super::model::{AwkwardTopic, Days, OffsetState, Omission, timestamp};
 use super::readers::{READERS, Reach, Read};
 use super::site::{AwkwardCluster, GROUP};
 
@@ -19,6 +19,9 @@ const RANGES: [Days; 4] = [
 fn every_reader_tells_the_truth() {
     let original = AwkwardCluster::build();
     check(&[("original", &original), ("restored", &original.restored())]);
+    // The only record of this day is damaged, and the damage is known by now.
+    let day = format!("--from @{} --until @{}", timestamp(2), timestamp(3));
+    original.run(&format!("consume broken {day}")).failed(1, &["damaged"]);
 }
 
 #[test]
@@ -116,7 +119,11 @@ fn compare_keys(site: &AwkwardCluster, topic: &AwkwardTopic) -> Vec<String> {
     let mut complaints = Vec::new();
     for registry in ["--schema-registry off", ""] {
         for condition in ["--key key-1", "--key-contains y-1"] {
-            let ran = site.run(&format!("find {} {condition} --format %o {registry}", topic.name));
+            let ran = site.run(&format!(
+                "find {} {condition} --format %o {registry}{}",
+                topic.name,
+                topic.short_wait()
+            ));
             let found: Vec<i64> = ran.stdout.lines().rev().map(|it| it.parse().unwrap()).collect();
             let is_excused = !registry.is_empty()
                 && ran.stderr.starts_with("incomplete")
@@ -156,7 +163,12 @@ fn compare_lag(site: &AwkwardCluster, topic: &AwkwardTopic) -> Vec<String> {
     if topic.has(OffsetState::Damaged) {
         return complaints;
     }
-    let read = site.run(&format!("consume {} --group {GROUP} --format %o", topic.name)).good();
+    let read = site.run(&format!(
+        "consume {} --group {GROUP} --format %o{}",
+        topic.name,
+        topic.short_wait()
+    ));
+    assert_eq!(read.code, i32::from(is_held), "{read:?}");
     let offsets: Vec<i64> = read.stdout.lines().map(|it| it.parse().unwrap()).collect();
     let member = json!({ "offsets": offsets, "names_transaction": read.stderr.contains("open transaction") });
     expect(&member, "offsets", json!(readable));

@@ -118,11 +118,12 @@ pub fn topics() -> Vec<AwkwardTopic> {
         (Marker, 0),
         (Plain, 3),
         (Open, 4),
-        (Plain, 5),
+        (Plain, 3),
     ];
     vec![
         topic("ledger", &transactions),
         topic("times", &[(Plain, 1), (Plain, 3), (Plain, 1), (Plain, 4), (Plain, 2)]),
+        topic("imported", &[(Plain, 9), (Plain, 1), (Plain, 2), (Plain, 9), (Plain, 3)]),
         topic("shortened", &[(Deleted, 1), (Deleted, 2), (Plain, 3), (Plain, 4)]),
         topic("broken", &[(Plain, 1), (Damaged, 2), (Plain, 3)]),
         topic("repaired", &[(Plain, 1), (Repaired, 2), (Plain, 3)]),
@@ -152,6 +153,11 @@ impl AwkwardTopic {
         (0..).zip(&self.entries).filter(|(_, it)| it.state == state).map(|it| it.0).collect()
     }
 
+    /// The option with which a command waits only briefly for a transaction that never ends.
+    pub fn short_wait(&self) -> &'static str {
+        if self.has(OffsetState::Open) { " --timeout 2s" } else { "" }
+    }
+
     pub fn entry(&self, offset: i64) -> &AwkwardEntry {
         &self.entries[usize::try_from(offset).unwrap()]
     }
@@ -164,8 +170,8 @@ impl AwkwardTopic {
         self
     }
 
-    /// The offsets that a reader gets, and the reasons why it does not get others. A day stands for
-    /// the first readable record of that day or a later day.
+    /// The offsets that a reader gets, and the reasons why it does not get others. A range of days
+    /// has exactly the records of these days, wherever they are.
     pub fn expected(&self, days: Days) -> (Vec<i64>, BTreeSet<Omission>) {
         let stable_end = self.offsets_of(OffsetState::Open).first().copied().unwrap_or(i64::MAX);
         let mut readable = [OffsetState::Plain, OffsetState::Committed, OffsetState::Repaired]
@@ -173,16 +179,16 @@ impl AwkwardTopic {
             .concat();
         readable.retain(|offset| *offset < stable_end);
         readable.sort_unstable();
-        let first_at = |day| readable.iter().copied().find(|offset| self.entry(*offset).day >= day);
-        let start = days.from.map_or(0, |day| first_at(day).unwrap_or(i64::MAX));
-        let end = days.until.and_then(first_at);
-        let reaches_deleted = days.from.is_some() && start == readable[0];
+        let range = days.from.unwrap_or(i64::MIN)..days.until.unwrap_or(i64::MAX);
+        let mut held = (0..).zip(&self.entries).filter(|(offset, _)| *offset >= stable_end);
+        let is_held = held.any(|(_, entry)| range.contains(&entry.day));
+        let reaches_deleted = days.from.is_some_and(|day| self.entry(readable[0]).day >= day);
         let omissions = [
-            (self.has(OffsetState::Open) && end.is_none(), Omission::OpenTransaction),
+            (is_held, Omission::OpenTransaction),
             (self.has(OffsetState::Deleted) && reaches_deleted, Omission::Deleted),
             (self.has(OffsetState::Damaged), Omission::Damaged),
         ];
-        readable.retain(|offset| (start..end.unwrap_or(i64::MAX)).contains(offset));
+        readable.retain(|offset| range.contains(&self.entry(*offset).day));
         (readable, omissions.into_iter().filter(|it| it.0).map(|it| it.1).collect())
     }
 }

@@ -50,8 +50,9 @@ pub enum Reach {
 
 pub type Read = fn(&AwkwardCluster, &AwkwardTopic, Days) -> ReaderOutput;
 
-pub const READERS: [(&str, Reach, Read); 15] = [
+pub const READERS: [(&str, Reach, Read); 17] = [
     ("the Rust consumer", Reach::UntilDamage, rust_consumer),
+    ("the Rust batches of ranges", Reach::UntilDamage, rust_batches),
     ("the Rust search", Reach::All, rust_search),
     ("Kafka's fetch", Reach::WholeUntilDamage, kafka_fetch),
     ("a queue", Reach::WholeUntilDamage, queue),
@@ -69,6 +70,10 @@ pub const READERS: [(&str, Reach, Read); 15] = [
         command(site, "find", topic, days, &format!("--field $.city=={CITY}"))
     }),
     ("an HTTP read", Reach::UntilDamage, http_read),
+    ("a download of records", Reach::UntilDamage, |site, topic, days| {
+        let path = format!("/v1/topics/{}/records?download=jsonl&{}", topic.name, query(days));
+        ReaderOutput::of_json(site.http().get(&path).json_lines(), "")
+    }),
     ("a stream of events", Reach::UntilDamage, http_events),
     ("an HTTP search", Reach::All, |site, topic, days| http_search(site, topic, days, "no_groups")),
     ("a download of hits", Reach::All, |site, topic, days| {
@@ -143,6 +148,31 @@ fn rust_consumer(site: &AwkwardCluster, topic: &AwkwardTopic, days: Days) -> Rea
         while let Some(record) = consumer.next().await {
             match record {
                 Ok(it) => seen.add(it.offset, it.key.as_deref(), it.value.as_deref()),
+                Err(error) => seen.words += &error.to_string(),
+            }
+        }
+    });
+    seen
+}
+
+fn rust_batches(site: &AwkwardCluster, topic: &AwkwardTopic, days: Days) -> ReaderOutput {
+    let client = site.client();
+    let (from, until) = positions(days);
+    let mut seen = ReaderOutput::default();
+    site.runtime.block_on(async {
+        let partitions = [PartitionIndex::new(0)];
+        let ranges = client.ranges(topic.name, &partitions, from, until, Isolation::ReadCommitted);
+        let ranges = ranges.await.unwrap();
+        seen.words.extend(ranges[0].deleted().map(|_| "deleted"));
+        seen.words.extend(ranges[0].held_back().map(|_| "open transaction"));
+        let mut consumer = client.consumer().ranges(&ranges).build().await.unwrap();
+        while let Some(batch) = consumer.next_batch().await {
+            match batch {
+                Ok(batch) => {
+                    for record in batch.records().unwrap().iter().map(Result::unwrap) {
+                        seen.add(record.offset, record.key, record.value);
+                    }
+                }
                 Err(error) => seen.words += &error.to_string(),
             }
         }
@@ -261,12 +291,13 @@ fn command(
     days: Days,
     options: &str,
 ) -> ReaderOutput {
-    let mut line = format!("{name} {} {options} --format json", topic.name);
+    let mut line = format!("{name} {} {options} --format json{}", topic.name, topic.short_wait());
     for (name, value) in bounds(days) {
         write!(line, " --{name} {value}").unwrap();
     }
     let ran = site.run(&line);
-    assert_eq!(ran.code != 0, ran.stderr.contains("damaged"), "{line}: {ran:?}");
+    let is_incomplete = ["damaged", "open transaction"].iter().any(|it| ran.stderr.contains(it));
+    assert_eq!(ran.code != 0, is_incomplete, "{line}: {ran:?}");
     ReaderOutput::of_json(ran.json_lines(), &ran.stderr)
 }
 

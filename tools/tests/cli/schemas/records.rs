@@ -192,7 +192,8 @@ fn records_of_another_registry_stay_as_they_were() {
     let check = |site: &Site| {
         let ran = site.run("consume orders --format json").good();
         assert_eq!((&ran.stdout, &*ran.stderr), (&without, ""));
-        let ran = site.run("find orders --field id=1 --until 1").good();
+        let ran =
+            site.run("find orders --field id=1 --until 1").failed(1, &["hits may be missing"]);
         assert!(
             ran.stderr.starts_with("incomplete") && ran.stderr.contains("--schema-registry"),
             "{ran:?}"

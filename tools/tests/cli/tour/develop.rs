@@ -50,6 +50,11 @@ fn every_line_for_finding_records_works() {
 }
 
 #[test]
+fn every_line_for_exporting_records_works() {
+    check("exporting", &["docs/develop/exporting.md"]);
+}
+
+#[test]
 #[ignore = "slow: runs real processes"]
 fn every_line_for_the_http_api_works() {
     check("http", &["docs/develop/http-api.md"]);

@@ -13,7 +13,8 @@ fn records_appear_with_the_commit() {
     let open = OpenProduce::start(&broker, "import", "one");
     broker.run_with(&["produce", "events"], b"two\n").good();
     for command in ["consume events", "consume events --last 5"] {
-        let held_back = line(&broker, command).good();
+        let held_back =
+            line(&broker, &format!("{command} --timeout 1s")).failed(1, &["incomplete"]);
         assert_eq!(held_back.stdout, "");
         assert!(held_back.stderr.contains("thalweg transaction list"), "{held_back:?}");
     }

@@ -3,6 +3,7 @@
 
 mod backup;
 mod commands;
+mod exports;
 mod files;
 
 use std::io::Write;

@@ -121,7 +121,7 @@ fn find_tests_decoded_values_and_resumes_exactly() {
     let (rest, end) = result(setup.decoding(&resume).good().json_lines());
     hits.extend(rest);
     assert_eq!((&hits, &end["complete"]), (&expected, &json!(true)));
-    assert_eq!(result(setup.plain(&find).good().json_lines()).0, [30]);
+    assert_eq!(result(setup.plain(&find).failed(1, &["schema"]).json_lines()).0, [30]);
 
     // The name of a field is in the schema, not in the bytes.
     let text = setup.decoding("find orders --contains note --count 1").good().stdout;
@@ -288,7 +288,7 @@ fn key_index_hides_no_old_key_with_a_schema() {
     setup.broker.run_with(&produce, plain.join("\n").as_bytes()).good();
     let search = "find orders --key order-17 --no-groups --output json";
     let end = thalweg_harness::until_blocking("the index spares reads", || {
-        let end = result(setup.plain(search).good().json_lines()).1;
+        let end = result(setup.plain(search).failed(1, &["schema"]).json_lines()).1;
         (end["read_bytes"].as_u64() < Some(400_000)).then_some(end)
     });
     assert_eq!(end["complete"], false, "{end}");

@@ -6,7 +6,7 @@ use axum::response::{Html, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_operations::Wording;
-use thalweg_operations::read::Columns;
+use thalweg_operations::read::{ColumnChoice, Columns};
 use thalweg_operations::{Warned, topics, values};
 
 use super::command_line::CommandLine;
@@ -41,8 +41,12 @@ pub(super) fn partition(text: &str) -> Result<Option<i32>, HttpError> {
     })
 }
 
+/// `all` concerns only downloads: the table then shows the whole values.
 pub(super) fn columns(text: &str) -> Result<Columns, HttpError> {
-    required("columns", text, str::parse)
+    Ok(match required("columns", text, str::parse)? {
+        ColumnChoice::Named(columns) => columns,
+        ColumnChoice::All => Columns::default(),
+    })
 }
 
 /// Parses the value of a topic's setting. A duration or a size needs its unit.

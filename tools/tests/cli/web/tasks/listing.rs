@@ -83,7 +83,7 @@ fn download_has_all_hits_in_the_chosen_columns() {
     let rows: String = updates.iter().map(|it| it["rows"].as_str().unwrap()).collect();
     assert_eq!(attributes(&rows, "data-heading")[..2], ["id", "$.note"]);
     let actions = attributes(updates.last().unwrap()["status"].as_str().unwrap(), "action");
-    let [lines, csv] = [0, 1].map(|index| http.form(&actions[index], &[]).good());
+    let [lines, csv] = [0, 2].map(|index| http.form(&actions[index], &[]).good());
 
     let keys: BTreeSet<_> =
         lines.json_lines().iter().map(|it| it["key"].as_str().unwrap().to_owned()).collect();

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use thalweg_client::SearchCursor;
 use thalweg_operations::clock::Started;
+use thalweg_operations::export::ExportedRecords;
 use thalweg_operations::find::{
     FindRequest, Finder, Hit, Line, PROGRESS_INTERVAL, SearchKey, bytes_max, key_base64,
 };
@@ -14,7 +15,7 @@ use thalweg_operations::read::{Encoding, EndBefore, IsolationName, JsonRecord, R
 use thalweg_operations::{Failure, values};
 use thalweg_registry_client::Decoder;
 
-use super::download::{Download, FileFormat};
+use super::download::{Download, FileFormat, FileQuery, TRANSACTION_WAIT};
 use super::parameter::{at_most_one, optional, repeated};
 use super::stream::{Chunk, Framing, SILENCE_MAX, StreamSource, respond};
 use crate::caller::Caller;
@@ -63,11 +64,15 @@ pub(super) struct FindQuery {
     no_groups: bool,
     /// The form of keys, values and headers; default `text`.
     encoding: Option<Encoding>,
-    /// Return a file that has only the records.
+    /// Return a file that has only the records. `jsonl` keeps every byte, and in `json-object` the
+    /// values are JSON objects. In `csv`, a cell that a spreadsheet would run as a formula gets an
+    /// apostrophe in front.
     download: Option<FileFormat>,
     /// With `download=csv`: these fields of JSON values instead of the whole value, such as
-    /// `id,customer.name`.
+    /// `id,customer.name`, or `all`.
     columns: Option<String>,
+    /// With `download=csv`: the separator of the cells, such as `;` or `tab`; default a comma.
+    csv_separator: Option<String>,
 }
 
 impl FindQuery {
@@ -96,6 +101,7 @@ impl FindQuery {
         if self.download.is_some() {
             default.hits_max = u64::MAX;
             default.bytes_max = u64::MAX;
+            default.transaction_wait = TRANSACTION_WAIT;
         }
         Ok(FindRequest {
             key,
@@ -123,23 +129,31 @@ pub(super) async fn find(
     Query(query): Query<FindQuery>,
 ) -> Result<Response, HttpError> {
     let encoding = query.encoding.unwrap_or_default();
-    let file = Download::requested(&topic, query.download, query.columns.as_deref(), encoding)?;
+    let columns = query.columns.as_deref();
+    let separator = query.csv_separator.as_deref();
+    let wanted = FileQuery { format: query.download, columns, separator, encoding };
+    let mut file = Download::requested(&topic, wanted)?;
+    let file_headers = file.as_ref().map(Download::headers).unwrap_or_default();
     let request = FindRequest { decoder: web.decoder(&caller), ..query.request(&topic)? };
-    let finder = Finder::start(&caller.own_client()?, &request).await?;
+    let client = caller.own_client()?;
+    let finder = Finder::start(&client, &request).await?;
+    let opening = match &mut file {
+        Some(file) => {
+            file.opening(&client, ExportedRecords::Hits(&request), &request.decoder).await?
+        }
+        None => Chunk::new(Framing::Lines),
+    };
     let search = Search {
         finder,
         hits: VecDeque::new(),
         decoder: request.decoder,
         encoding,
-        file: file.clone(),
+        file,
         reported: None,
     };
-    let opening = file.as_ref().map_or(Ok(Chunk::new(Framing::Lines)), Download::opening)?;
     let mut response =
         respond(opening, search, SILENCE_MAX, caller.interruption(web.stopping())).await?;
-    if let Some(file) = file {
-        file.attach(&mut response);
-    }
+    response.headers_mut().extend(file_headers);
     Ok(response)
 }
 
@@ -163,7 +177,7 @@ impl Search {
         if summary.gaps.iter().any(|gap| gap.reason == Reason::Limit) {
             omissions.push("the search has stopped at count or bytes_max".to_owned());
         }
-        file.finish(chunk, &omissions)
+        file.finish(chunk, omissions)
     }
 }
 
@@ -179,8 +193,8 @@ impl StreamSource for Search {
             && let Some(hit) = self.hits.pop_front()
         {
             let decoded = self.encoding.decode(&self.decoder, &hit.record).await;
-            if let Some(file) = &self.file {
-                file.push(chunk, &hit.record, &decoded, self.encoding)?;
+            if let Some(file) = &mut self.file {
+                file.push(chunk, &hit.record, &decoded)?;
             } else {
                 let record = &JsonRecord::new(&hit.record, &decoded, self.encoding);
                 chunk.push(&Line::Hit { record, groups: hit.groups.as_deref() })?;

@@ -22,15 +22,16 @@ use futures_util::FutureExt;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;
-use thalweg_client::{ConsumeError, StartAt};
+use thalweg_client::{ConsumeError, StartAt, TimeRange};
 use thalweg_operations::Failure;
+use thalweg_operations::export::ExportedRecords;
 use thalweg_operations::read::{
     Encoding, End, EndBefore, Gap, IsolationName, JsonRecord, RangeReader, ReadRequest, Reason,
     Start, StartFrom, record,
 };
 use thalweg_registry_client::Decoder;
 
-use super::download::{Download, FileFormat};
+use super::download::{Download, FileFormat, FileQuery, TRANSACTION_WAIT};
 use super::event_id::{self, EVENT_PARTITIONS_MAX};
 use super::parameter::{at_most_one, optional};
 use super::stream::{Chunk, Framing, SILENCE_MAX, StreamSource, respond};
@@ -51,7 +52,8 @@ pub(super) struct ReadQuery {
     /// Where to start: `beginning` (the default), `end`, an offset, a time (`2018-02-01T12:30:00Z`,
     /// `@milliseconds`), or how long ago (`1h`).
     from: Option<String>,
-    /// Where to stop, written as for `from`. The record at this position is not returned.
+    /// Where to stop, written as for `from`. The record at this position is not returned. With
+    /// times, the result has exactly the records whose timestamps lie between them.
     until: Option<String>,
     /// Start with this number of the newest records, ordered by time.
     #[schemars(range(max = 10_000))]
@@ -75,11 +77,15 @@ pub(super) struct ReadQuery {
     encoding: Option<Encoding>,
     /// Which records of transactions are returned; default `read_committed`.
     isolation: Option<IsolationName>,
-    /// Return a file that has only the records.
+    /// Return a file that has only the records. `jsonl` keeps every byte, and in `json-object` the
+    /// values are JSON objects. In `csv`, a cell that a spreadsheet would run as a formula gets an
+    /// apostrophe in front.
     download: Option<FileFormat>,
     /// With `download=csv`: these fields of JSON values instead of the whole value, such as
-    /// `id,customer.name`.
+    /// `id,customer.name`, or `all`.
     columns: Option<String>,
+    /// With `download=csv`: the separator of the cells, such as `;` or `tab`; default a comma.
+    csv_separator: Option<String>,
 }
 
 impl ReadQuery {
@@ -95,9 +101,19 @@ impl ReadQuery {
             None if self.follow => End::Never,
             None => End::Now,
         };
+        let start = self.start(headers)?;
+        // A range keeps its oldest time when it is resumed. An age would have moved meanwhile.
+        let times = match (&start, optional("from", self.from.as_deref(), str::parse)?) {
+            (Start::Resume(_), Some(StartFrom(StartAt::Time(oldest)))) if !self.follow => {
+                TimeRange::new(Some(oldest), None)
+            }
+            _ => TimeRange::ALL,
+        };
         Ok(ReadRequest {
             partition: self.partition,
-            start: self.start(headers)?,
+            start,
+            times,
+            transaction_wait: self.download.map_or(Duration::ZERO, |_| TRANSACTION_WAIT),
             end,
             isolation: self.isolation.unwrap_or_default().into(),
             ..default
@@ -134,8 +150,15 @@ pub(super) async fn read(
 ) -> Result<Response, HttpError> {
     let request = query.request(web.read_request(&topic), &headers)?;
     let encoding = query.encoding.unwrap_or_default();
-    let file = Download::requested(&topic, query.download, query.columns.as_deref(), encoding)?;
-    let reader = RangeReader::open(&caller.own_client()?, &request).await?;
+    let columns = query.columns.as_deref();
+    let separator = query.csv_separator.as_deref();
+    let wanted = FileQuery { format: query.download, columns, separator, encoding };
+    let mut file = Download::requested(&topic, wanted)?;
+    let file_headers = file.as_ref().map(Download::headers).unwrap_or_default();
+    let client = caller.own_client()?;
+    let decoder = web.decoder(&caller);
+    let remaining = query.count.unwrap_or(u64::MAX);
+    let reader = RangeReader::open(&client, &request).await?;
     let framing = if file.is_some() { Framing::Lines } else { Framing::accepted(&headers) };
     let positions = reader.positions();
     let left_out = left_out(reader.gaps());
@@ -146,8 +169,12 @@ pub(super) async fn read(
             positions.0.len()
         )));
     }
+    let exported = ExportedRecords::Range { request: &request, count_max: remaining };
+    let mut opening = match &mut file {
+        Some(file) => file.opening(&client, exported, &decoder).await?,
+        None => Chunk::new(framing),
+    };
     // With this id, a client that reconnects before its first record misses nothing.
-    let mut opening = file.as_ref().map_or(Ok(Chunk::new(framing)), Download::opening)?;
     opening.identify(|| event_id::print(&positions));
     // A stream that follows gets the records behind an open transaction later.
     let is_missed = |gap: &&Gap| !query.follow || gap.reason != Reason::OpenTransaction;
@@ -155,23 +182,14 @@ pub(super) async fn read(
     if !gaps.is_empty() {
         opening.push_event("gaps", &json!({ "gaps": gaps }))?;
     }
-    let records = Records {
-        reader,
-        decoder: web.decoder(&caller),
-        encoding,
-        file: file.clone(),
-        remaining: query.count.unwrap_or(u64::MAX),
-        follows: query.follow,
-    };
+    let records = Records { reader, decoder, encoding, file, remaining, follows: query.follow };
     let status_wait = if query.follow { FOLLOW_STATUS_WAIT } else { SILENCE_MAX };
     let mut response =
         respond(opening, records, status_wait, caller.interruption(web.stopping())).await?;
     if let Some(left_out) = left_out {
         response.headers_mut().insert("thalweg-left-out", left_out);
     }
-    if let Some(file) = file {
-        file.attach(&mut response);
-    }
+    response.headers_mut().extend(file_headers);
     Ok(response)
 }
 
@@ -214,8 +232,8 @@ impl StreamSource for Records {
             match next {
                 Some(Ok(record)) => {
                     let decoded = self.encoding.decode(&self.decoder, &record).await;
-                    match &self.file {
-                        Some(file) => file.push(chunk, &record, &decoded, self.encoding)?,
+                    match &mut self.file {
+                        Some(file) => file.push(chunk, &record, &decoded)?,
                         None => chunk.push(&JsonRecord::new(&record, &decoded, self.encoding))?,
                     }
                     self.remaining -= 1;
@@ -231,7 +249,7 @@ impl StreamSource for Records {
         }
         let goes_on = has_more && self.remaining > 0;
         if let (Some(file), false) = (&self.file, goes_on) {
-            file.finish(chunk, &Gap::describe_all(file.topic(), self.reader.gaps()))?;
+            file.finish(chunk, Gap::describe_all(file.topic(), self.reader.gaps()))?;
         }
         Ok(goes_on)
     }

@@ -11,6 +11,7 @@ use futures_util::stream;
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{DescribedTopic, SearchCursor, StartAt};
+use thalweg_operations::export::GUARD_RULE;
 use thalweg_operations::find::{self, FindRequest, FindSummary, Finder, Hit, SearchKey};
 use thalweg_operations::read::{EndBefore, Reason, StartFrom};
 use thalweg_operations::{Failure, values};
@@ -186,13 +187,17 @@ impl SearchForm {
         html! {
             span.downloads {
                 (ui::icon(Icon::Download)) @if is_search { "All hits, newest first, as" } @else { "The whole range as" }
-                @for (format, label, columns) in [("jsonl", "JSON Lines", ""), ("csv", "CSV", self.columns.trim())] {
+                @for (format, label, title, columns) in [
+                    ("jsonl", "JSON Lines", "Keeps every byte, and can be published again".to_owned(), ""),
+                    ("json-object", "JSON objects", "Each value is a JSON object, for analysis".to_owned(), ""),
+                    ("csv", "CSV", format!("In CSV, {GUARD_RULE}"), self.columns.trim()),
+                ] {
                     @if is_search {
                         form method="post" action=(href(format, columns)) {
-                            button.quiet id={ "download-" (format) } { (label) }
+                            button.quiet id={ "download-" (format) } title=(title) { (label) }
                         }
                     } @else {
-                        a.button.quiet id={ "download-" (format) } href=(href(format, columns)) download { (label) }
+                        a.button.quiet id={ "download-" (format) } title=(title) href=(href(format, columns)) download { (label) }
                     }
                 }
             }
@@ -221,7 +226,7 @@ impl SearchForm {
                     input #search-partition .bound name="partition" value=(self.partition) type="number" min="0"
                         max=(topic.partitions.len().saturating_sub(1)) placeholder="Partition" aria-label="Partition";
                     input #search-columns name="columns" value=(self.columns) placeholder="Columns" aria-label="Columns"
-                        title="Fields of JSON values, such as id, customer.name" autocomplete="off" spellcheck="false";
+                        title="Fields of JSON values, such as id, customer.name; all gives a CSV file every field" autocomplete="off" spellcheck="false";
                     button #search-submit .primary { "Search" }
                     (buttons)
                 }

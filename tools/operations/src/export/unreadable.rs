@@ -1,0 +1,35 @@
+//! The values that an export could not write in the requested form.
+
+use thalweg_client::ConsumedRecord;
+
+use crate::Failure;
+use crate::values::{count, printable};
+
+/// The export goes on after such a value, so that one bad record hides no other, and fails at its
+/// end.
+#[derive(Clone, Debug, Default)]
+pub(super) struct UnreadableValues {
+    count: u64,
+    /// The place of the first value, and the reason.
+    first: Option<String>,
+}
+
+impl UnreadableValues {
+    pub(super) fn add(&mut self, record: &ConsumedRecord, reason: &str) {
+        self.count += 1;
+        self.first.get_or_insert_with(|| format!("{}: {}", address(record), printable(reason)));
+    }
+
+    /// `consequence` says what the export has instead of these values.
+    pub(super) fn check(&self, consequence: &str) -> Result<(), Failure> {
+        let Some(first) = &self.first else { return Ok(()) };
+        let values = count(self.count, "value");
+        Err(Failure::failed(format!(
+            "the export is incomplete: {values} could not be read as JSON, so {consequence}; the first is at {first}"
+        )))
+    }
+}
+
+pub(super) fn address(record: &ConsumedRecord) -> String {
+    format!("{}:{} offset {}", record.topic, record.partition, record.offset)
+}
