@@ -22,6 +22,7 @@ const MIB: u64 = 1 << 20;
 const LATE: i64 = 1_201;
 
 const LIMITS: BatchLimits = BatchLimits {
+    delay: None,
     batch_bytes_max: 1 << 20,
     inflated_bytes_max: 1 << 20,
     ratio_max: 1_000,

@@ -191,6 +191,7 @@ impl ShardModel {
             epoch: GroupEpoch::new(if self.exists() { self.epoch } else { 0 }),
             direct_time: direct_ms.map(wall),
             unused_since: self.active_ms.max(self.empty_since_ms).filter(|_| is_empty).map(wall),
+            ..GroupReaders::NONE
         }
     }
 
