@@ -110,7 +110,9 @@ fn missing_object_costs_only_its_own_offsets() {
     let read = |from| now(fixture.objects.read(&fixture.chain(0), &read_from(from)));
     assert_eq!(read(2).unwrap().next().get(), 4);
     assert_eq!(next_good(&read(8).unwrap_err()), Some(10));
-    assert_eq!(now(fixture.objects.list_after(&fixture.chain(0))).unwrap(), fixture.built[4].list);
+    // The times of an object are unknown without its trailer.
+    let expected = fixture.built[3].list.clone().with(fixture.built[4].object);
+    assert_eq!(now(fixture.objects.list_after(&fixture.chain(0))).unwrap(), expected);
     assert!(now(fixture.objects.all(&fixture.chain(0))).is_err());
 }
 
