@@ -515,7 +515,8 @@ async fn group_shows_the_session_timeout_of_the_broker() {
     let described = describe(&mut client, GROUP, "unused", None).await;
     assert_eq!(described.error_code, ErrorCode::NONE);
     let of_consumers = described.configs.iter().filter(|it| it.name.starts_with("consumer."));
-    assert_eq!(of_consumers.count(), 1);
+    assert_eq!(of_consumers.count(), 2);
+    assert!(!config(&described, "consumer.offset.out.of.range").read_only);
     let timeout = config(&described, "consumer.session.timeout.ms");
     assert_eq!(
         (timeout.value.as_deref(), timeout.config_source, timeout.read_only),
