@@ -257,6 +257,23 @@ async fn first_join_begins_at_the_end_beside_another_group() {
 }
 
 #[tokio::test]
+async fn added_topic_begins_at_the_end_beside_another_group() {
+    let fixture = start().await;
+    let mut member = Member::new(&fixture, "new", "1").await;
+    let request = ShareGroupHeartbeatRequest {
+        group_id: "new".to_owned(),
+        member_id: "1".to_owned(),
+        member_epoch: MemberEpoch::JOIN,
+        rack_id: None,
+        subscribed_topic_names: Some(vec!["first".to_owned()]),
+    };
+    let epoch = member.client.call(1, &request).await.member_epoch;
+    assert_eq!(member.heartbeat(epoch).await.error_code, ErrorCode::NONE);
+    member.client.produce(9, "t", batch(&["e"])).await;
+    assert_eq!(member.acquire(10, &[]).await, [(4, 4, 1)]);
+}
+
+#[tokio::test]
 async fn queue_from_before_the_safe_defaults_keeps_its_settings() {
     let fixture = Fixture::start_with(|config| config.initial_metadata_version = Some(8));
     let client = fixture.client();

@@ -74,7 +74,10 @@ impl Call for QueueHeartbeat {
         let session_timeout_ms = whole(settings.session_timeout).min(max).max(min);
         let heartbeat_interval_ms = whole(settings.heartbeat_interval).min(session_timeout_ms / 3);
         let heartbeat = with_sender(Heartbeat { session_timeout_ms, ..heartbeat }, &context);
-        let may_create = role == MemberRole::ShareConsumer && heartbeat.epoch == MemberEpoch::JOIN;
+        let may_add_topics = settings.is_auto_created && heartbeat.epoch > MemberEpoch::JOIN;
+        let may_begin = role == MemberRole::ShareConsumer
+            && heartbeat.names.is_some()
+            && (heartbeat.epoch == MemberEpoch::JOIN || may_add_topics);
         let send = move |services: &Services, context: &Context, heartbeat| {
             let request = thalweg_groups::Request::QueueHeartbeat(heartbeat, role);
             ask(services, request, context, move |answer| {
@@ -82,7 +85,7 @@ impl Call for QueueHeartbeat {
                 Some(paced(answer, heartbeat_interval_ms))
             })
         };
-        if !may_create {
+        if !may_begin {
             return send(&services, &context, heartbeat);
         }
         Started::pending(async move {

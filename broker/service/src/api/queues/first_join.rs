@@ -1,13 +1,14 @@
-//! Prepares the queue that the join of a share consumer creates.
+//! Prepares the queue that the join of a share consumer creates, and the topics that it adds later.
 //!
 //! Such a queue begins at the first records, so that it skips no job. But if another group reads a
 //! topic, the queue may be its successor, and would repeat its work. There it begins at the end.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_config::{EARLIEST_UNLESS_READ, GroupSettings, QUEUE_OFFSET_RESET};
 use thalweg_groups::{Commit, CommitItem, QueueStart};
-use thalweg_protocol::{LeaderEpoch, MemberEpoch};
+use thalweg_protocol::{LeaderEpoch, MemberEpoch, TopicId};
 
 use super::defaults::{
     NameUse, QueueCreator, has_safe_defaults, name_use, not_ready, prepare_queue,
@@ -15,21 +16,40 @@ use super::defaults::{
 use super::offsets::StartQueue;
 use crate::api::{Context, Failure, Guard, Operation, Services};
 
-/// Does nothing if a group has the name. `names` are the topics of the member.
+/// Does nothing if a consumer group has the name. `names` are the topics of the member.
 pub(in crate::api) async fn prepare_join(
     services: &Arc<Services>,
     context: &Context,
     group: &str,
     names: &[String],
 ) -> Result<(), Failure> {
-    if !has_safe_defaults(services) || name_use(services, context, group).await? != NameUse::Free {
+    if !has_safe_defaults(services) {
         return Ok(());
     }
-    prepare_queue(services, context, group, QueueCreator::ShareConsumer).await?;
-    let items = ends_of_read_topics(services, context, group, names).await?;
+    let known = match name_use(services, context, group).await? {
+        NameUse::Free => {
+            prepare_queue(services, context, group, QueueCreator::ShareConsumer).await?;
+            Vec::new()
+        }
+        NameUse::Queue => services.groups.topics_of(group, context.timeout).await?,
+        NameUse::IdleGroup | NameUse::ActiveGroup => return Ok(()),
+    };
+    let items = ends_of_read_topics(services, context, group, names, &known).await?;
     if items.is_empty() {
         return Ok(());
     }
+    let image = services.metadata.image();
+    let topics: BTreeSet<_> = items
+        .iter()
+        .filter_map(|it| image.topic(it.partition.topic))
+        .map(|it| it.name.as_str())
+        .collect();
+    tracing::info!(
+        queue = group,
+        ?topics,
+        "the queue begins at the end of topics that another group reads; `thalweg group reset` \
+         gives it their earlier records"
+    );
     let commit = Commit {
         group: group.to_owned(),
         member: String::new(),
@@ -42,13 +62,14 @@ pub(in crate::api) async fn prepare_join(
     results.into_iter().try_for_each(|(_, result)| result)
 }
 
-/// The ends of those of the topics that another group reads. Empty if somebody has chosen where the
-/// queue begins.
+/// The ends of those of the topics that another group reads, and that the queue has not `known`
+/// before. Empty if somebody has chosen where the queue begins.
 async fn ends_of_read_topics(
     services: &Services,
     context: &Context,
     group: &str,
     names: &[String],
+    known: &[TopicId],
 ) -> Result<Vec<CommitItem>, Failure> {
     let image = services.metadata.image();
     let stored = image.group_configs().of(group);
@@ -59,6 +80,7 @@ async fn ends_of_read_topics(
     let mut topics: Vec<_> =
         names.iter().filter_map(|name| view.id_for(Operation::Read, name)).collect();
     topics.retain(|topic| image.topic(*topic).is_some_and(|topic| !topic.internal));
+    topics.retain(|topic| !known.contains(topic));
     if topics.is_empty() {
         return Ok(Vec::new());
     }
