@@ -132,7 +132,8 @@ pub fn create<'a>(
             kept.map(|(key, value)| kept_setting_warning(group, key, value)).collect();
         if is_queue {
             warnings.push(format!(
-                "note: a share consumer had created queue {group}, which continues at its offsets"
+                "note: a share consumer had created queue {group}, which continues at its offsets. If \
+                 another group was reading a topic, they began at its end; `thalweg group reset` changes them"
             ));
         } else if existing.is_some() {
             warnings.push(format!(
