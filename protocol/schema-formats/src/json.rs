@@ -17,6 +17,13 @@ pub(crate) fn title(schema: &str) -> Option<String> {
     schema.get("title")?.as_str().filter(|_| !has_choice).map(str::to_owned)
 }
 
+/// The names of the properties that a JSON Schema lists at its top.
+pub(crate) fn properties(schema: &str) -> Vec<String> {
+    let schema: Value = serde_json::from_str(schema).unwrap_or_default();
+    let properties = schema.get("properties").and_then(Value::as_object);
+    properties.map(|properties| properties.keys().cloned().collect()).unwrap_or_default()
+}
+
 /// Checks the syntax, and keeps the text, so that no number is rounded.
 pub(crate) fn one_line(payload: &[u8]) -> Result<String, String> {
     let text = standard(str::from_utf8(payload).map_err(cause)?)?;

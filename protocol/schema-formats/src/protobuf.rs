@@ -35,6 +35,11 @@ impl ProtobufSchema {
         Catalog::link(&files::parse(source)?).map(Self)
     }
 
+    pub(crate) fn fields_of(&self, message: &str) -> Vec<String> {
+        let fields = self.0.message(message).into_iter().flat_map(|it| it.fields.values());
+        fields.map(|field| field.name.clone()).collect()
+    }
+
     pub(crate) fn decode(&self, payload: &[u8], output: &mut JsonWriter) -> Result<(), String> {
         let Self(catalog) = self;
         let (message, bytes) = prefix::split(catalog, payload)?;

@@ -24,6 +24,7 @@ pub enum Schema {
     /// The payload is JSON already, and is not validated against the schema.
     Json {
         title: Option<String>,
+        properties: Vec<String>,
     },
 }
 
@@ -37,7 +38,10 @@ impl Schema {
         match source.format {
             SchemaFormat::Avro => AvroSchema::compile(source).map(Self::Avro),
             SchemaFormat::Protobuf => ProtobufSchema::compile(source).map(Self::Protobuf),
-            SchemaFormat::Json => Ok(Self::Json { title: json::title(&source.text) }),
+            SchemaFormat::Json => Ok(Self::Json {
+                title: json::title(&source.text),
+                properties: json::properties(&source.text),
+            }),
         }
     }
 
@@ -49,6 +53,16 @@ impl Schema {
         }
     }
 
+    /// Top-level fields that a decoded value of this type may lack. An Avro record has all its
+    /// fields.
+    pub fn declared_fields(&self, type_name: Option<&str>) -> Vec<String> {
+        match self {
+            Self::Avro(_) => Vec::new(),
+            Self::Protobuf(schema) => schema.fields_of(type_name.unwrap_or_default()),
+            Self::Json { properties, .. } => properties.clone(),
+        }
+    }
+
     /// The payload as one line of plain JSON.
     pub fn decode(&self, payload: &[u8]) -> Result<(String, Annotations), String> {
         self.decode_as(Form::Plain, payload)
@@ -57,7 +71,7 @@ impl Schema {
     pub fn decode_as(&self, form: Form, payload: &[u8]) -> Result<(String, Annotations), String> {
         let mut output = JsonWriter::for_payload(payload, form);
         match self {
-            Self::Json { title } => {
+            Self::Json { title, .. } => {
                 let annotations =
                     Annotations { type_name: title.clone(), ..Annotations::default() };
                 return Ok((json::one_line(payload)?, annotations));

@@ -121,10 +121,18 @@ mod tests {
         let mut cache = Cache::default();
         let now = Instant::now();
         for number in 1..=SCHEMAS_MAX + 1 {
-            cache.insert(id(number), Arc::new(Schema::Json { title: None }), 1);
+            cache.insert(
+                id(number),
+                Arc::new(Schema::Json { title: None, properties: Vec::new() }),
+                1,
+            );
         }
         assert!(cache.get(&id(1), now).is_none() && cache.get(&id(2), now).is_some());
-        cache.insert(id(1), Arc::new(Schema::Json { title: None }), BYTES_MAX - 1);
+        cache.insert(
+            id(1),
+            Arc::new(Schema::Json { title: None, properties: Vec::new() }),
+            BYTES_MAX - 1,
+        );
         assert_eq!((cache.schemas.len(), cache.bytes), (2, BYTES_MAX));
     }
 
@@ -144,7 +152,7 @@ mod tests {
     fn failures_expire_and_evict_no_schema() {
         let mut cache = Cache::default();
         let now = Instant::now();
-        cache.insert(id(1), Arc::new(Schema::Json { title: None }), 1);
+        cache.insert(id(1), Arc::new(Schema::Json { title: None, properties: Vec::new() }), 1);
         for number in 2..3 * FAILURES_MAX {
             let error = DecodeError::Missing {
                 schema: id(number).schema,

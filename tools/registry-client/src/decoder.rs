@@ -212,6 +212,14 @@ impl Decoder {
         decoded
     }
 
+    /// The [fields](Schema::declared_fields) that the schema of a decoded value declares.
+    pub async fn declared_fields(&self, value: &Decoded) -> Vec<String> {
+        let Some(shared) = &self.shared else { return Vec::new() };
+        let schema = shared.schema(&self.named(RecordPart::Value, value.schema)).await;
+        let type_name = value.annotations.type_name.as_deref();
+        schema.map(|schema| schema.declared_fields(type_name)).unwrap_or_default()
+    }
+
     /// Decodes a key, without decoding the value of its record.
     ///
     /// Many keys are integers, which [may resemble](may_be_coincidence) the framing. Such a

@@ -306,6 +306,15 @@ impl Printer {
             RecordWriter::Rows(rows) => rows.finish(),
         }
     }
+
+    /// Fails once a value could not be written in the requested form.
+    pub(super) fn check_values(&self) -> Result<(), Failure> {
+        match &self.writer {
+            RecordWriter::Pattern(_) | RecordWriter::Json => Ok(()),
+            RecordWriter::Objects(objects) => objects.finish(),
+            RecordWriter::Rows(rows) => rows.check_values(),
+        }
+    }
 }
 
 fn note_changes(changes: impl IntoIterator<Item = String>) {

@@ -2,7 +2,8 @@
 //! are [done](super::handover), and reports group events on standard error.
 //!
 //! Offsets are committed every second, before a partition is revoked, and at the end. So a kill or
-//! a failing reader can repeat lines, but never skips one.
+//! a failing reader can repeat lines. Only a reader that fails after it has emptied the pipe, and
+//! has come back for more or stayed for a moment, can miss a line.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::{Future, poll_fn};
@@ -325,6 +326,10 @@ impl Member<'_> {
     ) -> Result<(), Failure> {
         let decoded = self.decoder.decode(record).await?;
         printer.write(self.output.out(console), record, &decoded)?;
+        // A commit would keep the value from every later run.
+        printer.check_values().map_err(|failure| {
+            failure.with_hint("the group stays before that record; read it with `--format json`")
+        })?;
         self.repeated += u64::from(!self.output.add(record));
         self.records += 1;
         self.idle.reset();

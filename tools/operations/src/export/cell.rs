@@ -19,12 +19,14 @@ pub(super) fn is_formula(cell: &str) -> bool {
     !rest.is_empty() && !is_number
 }
 
-/// Such as `5`, `5.17`, `5,17`, `1e-3` or `5%`.
+/// Such as `5`, `5.17`, `5,17`, `1,234.50`, `1e-3` or `5%`.
 fn is_unsigned_number(text: &str) -> bool {
     let text = text.strip_suffix('%').unwrap_or(text);
     // `parse` would also take another sign, `inf` and `nan`.
-    text.starts_with(|first: char| first.is_ascii_digit() || first == '.')
-        && text.replacen(',', ".", 1).parse::<f64>().is_ok()
+    let digits = text.replace([',', '.'], "");
+    digits.starts_with(|first: char| first.is_ascii_digit())
+        && (text.matches('.').count() <= 1 || text.contains(','))
+        && digits.parse::<f64>().is_ok()
 }
 
 /// The top-level fields of a JSON object in their order; `None` for any other value.
@@ -71,6 +73,7 @@ mod tests {
             "-5.17",
             "+5",
             "-5,17",
+            "-1,234.50",
             "-1e-3",
             "-.5",
             "-3%",

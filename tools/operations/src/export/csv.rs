@@ -50,8 +50,11 @@ enum Layout {
 pub struct CsvRows {
     layout: Layout,
     separator: u8,
-    /// The top-level fields of the examined values, each with its place in the order of appearance.
+    /// The top-level fields of the examined values and of their schemas, each with its place in the
+    /// order of appearance.
     members: BTreeMap<String, usize>,
+    /// Those of the `members` that are not null in some value.
+    filled: BTreeSet<String>,
     has_seen_value: bool,
     unreadable: UnreadableValues,
     has_guarded: bool,
@@ -75,6 +78,7 @@ impl CsvRows {
             layout,
             separator: separator.unwrap_or(b','),
             members: BTreeMap::new(),
+            filled: BTreeSet::new(),
             has_seen_value: false,
             unreadable: UnreadableValues::default(),
             has_guarded: false,
@@ -109,12 +113,30 @@ impl CsvRows {
                 *is_seen = column.csv_cell(value).is_some();
             }
         }
-        for (name, _) in members(value).unwrap_or_default() {
-            let place = self.members.len();
-            if place <= MEMBERS_MAX {
-                self.members.entry(name).or_insert(place);
+        for (name, field) in members(value).unwrap_or_default() {
+            if field.get() != "null" && self.filled.len() <= MEMBERS_MAX {
+                self.filled.insert(name.clone());
             }
+            self.add_member(name);
         }
+    }
+
+    pub(super) fn add_member(&mut self, name: String) {
+        let place = self.members.len();
+        if place <= MEMBERS_MAX {
+            self.members.entry(name).or_insert(place);
+        }
+    }
+
+    /// Lets any column pass, because the export has no row.
+    pub(super) const fn expect_no_rows(&mut self) {
+        self.has_seen_value = false;
+    }
+
+    /// Whether the column lies in a known field that no value has filled.
+    fn is_in_empty_field(&self, column: &ValueColumn) -> bool {
+        let field = column.heading.trim_start_matches('.').split(['.', '[']).next();
+        field.is_some_and(|field| self.members.contains_key(field) && !self.filled.contains(field))
     }
 
     /// Refuses columns that the values so far cannot fill.
@@ -127,9 +149,13 @@ impl CsvRows {
             Layout::Members if self.members.len() > MEMBERS_MAX => {
                 format!("the values have more than {MEMBERS_MAX} fields; name the columns")
             }
-            Layout::Named(columns) if self.needs_examples() => {
-                let missing = columns.iter().filter(|(_, is_seen)| !is_seen);
+            Layout::Named(columns) => {
+                let missing =
+                    columns.iter().filter(|(it, is_seen)| !is_seen && !self.is_in_empty_field(it));
                 let missing: Vec<_> = missing.map(|(column, _)| column.heading.as_str()).collect();
+                if missing.is_empty() {
+                    return Ok(());
+                }
                 format!("no record has the column {}", missing.join(", or the column "))
             }
             _ => return Ok(()),
@@ -303,9 +329,14 @@ impl CsvRows {
         std::mem::take(&mut self.notes)
     }
 
+    /// Fails if a value has filled no cell.
+    pub fn check_values(&self) -> Result<(), Failure> {
+        self.unreadable.check("its row has empty cells")
+    }
+
     /// Fails if the rows lack values.
     pub fn finish(&self) -> Result<(), Failure> {
-        self.unreadable.check("their cells are empty")?;
+        self.check_values()?;
         self.check_columns()
     }
 }

@@ -100,7 +100,7 @@ impl JsonObjects {
 
     /// Fails if a value was not decoded with its schema.
     pub fn finish(&self) -> Result<(), Failure> {
-        self.unreadable.check("their lines have only their bytes")
+        self.unreadable.check("its line has only its bytes")
     }
 }
 

@@ -4,11 +4,12 @@
 //! Named columns usually need only the newest records of the topic. All columns need a pass over
 //! the export's records, which may have several versions of a schema.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use thalweg_client::{Client, ConsumedRecord};
-use thalweg_registry_client::{DecodeError, Decoder};
+use thalweg_registry_client::{DecodeError, Decoder, SchemaKey};
 use tokio::time::timeout;
 
 use super::csv::CsvRows;
@@ -40,11 +41,24 @@ impl CsvRows {
     ) -> BoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
             let wants_all = self.wants_all_columns();
-            let mut scan = ColumnScan { rows: self, client, decoder, encoding };
+            let mut scan = ColumnScan {
+                rows: self,
+                client,
+                decoder,
+                encoding,
+                examined: 0,
+                types: BTreeSet::new(),
+            };
             if !wants_all {
                 scan.sample(records).await;
             }
+            let sampled = scan.examined;
             let is_complete = scan.pass(records).await.is_ok();
+            let follows = matches!(records, ExportedRecords::Range { request, .. } if request.end == End::Never);
+            // A rare field need not be in the sample.
+            if !wants_all && is_complete && !follows && scan.examined == sampled {
+                scan.rows.expect_no_rows();
+            }
             if wants_all && !scan.rows.has_seen_value() {
                 scan.sample(records).await;
             }
@@ -58,6 +72,10 @@ struct ColumnScan<'a> {
     client: &'a Client,
     decoder: &'a Decoder,
     encoding: Encoding,
+    /// The number of examined records.
+    examined: u64,
+    /// The schemas and types whose fields are known.
+    types: BTreeSet<(SchemaKey, Option<String>)>,
 }
 
 impl ColumnScan<'_> {
@@ -118,6 +136,14 @@ impl ColumnScan<'_> {
             return Err(Failure::failed(error.to_string()));
         }
         self.rows.examine(record, &decoded);
+        self.examined += 1;
+        if let Some(value) = decoded.value.as_ref().filter(|value| value.json.is_ok())
+            && self.types.insert((value.schema, value.annotations.type_name.clone()))
+        {
+            for name in self.decoder.declared_fields(value).await {
+                self.rows.add_member(name);
+            }
+        }
         Ok(())
     }
 }

@@ -20,12 +20,12 @@ impl UnreadableValues {
         self.first.get_or_insert_with(|| format!("{}: {}", address(record), printable(reason)));
     }
 
-    /// `consequence` says what the export has instead of these values.
+    /// `consequence` says what the export has instead of such a value.
     pub(super) fn check(&self, consequence: &str) -> Result<(), Failure> {
         let Some(first) = &self.first else { return Ok(()) };
         let values = count(self.count, "value");
         Err(Failure::failed(format!(
-            "the export is incomplete: {values} could not be read as JSON, so {consequence}; the first is at {first}"
+            "the export is incomplete: {values} could not be read as JSON, first at {first}; {consequence}"
         )))
     }
 }

@@ -66,6 +66,7 @@ fn column_that_no_record_has_is_refused_at_once() {
     }
     let rare = line(&broker, "consume events --group g --format csv --columns rare").good();
     assert_eq!(rare.stdout.lines().count(), 52);
+    line(&broker, "find events --key none --format csv --columns rare").good();
     line(&broker, "consume events --format csv --columns mag,mag").failed(2, &["named twice"]);
     let path = "/v1/topics/events/records?download=csv&columns=magnitude";
     Http::of(&broker).get(path).failed(400, &["no record has the column magnitude"]);
@@ -100,6 +101,9 @@ fn value_that_fills_no_column_fails_the_export() {
             assert_eq!(value_cells(&ran.stdout, ','), ["\"id\"", "\"\"", "1", "3"]);
         }
     }
+    let member = "consume events --group g --format";
+    line(&broker, &format!("{member} csv --columns id")).failed(1, &["events:0 offset 1"]);
+    assert_eq!(line(&broker, &format!("{member} value")).good().stdout, "broken\n{\"id\":3}\n");
     let file = Http::of(&broker).get("/v1/topics/events/records?download=csv&columns=id").text();
     assert!(file.lines().last().unwrap().contains("this file is incomplete"), "{file}");
 }

@@ -64,6 +64,27 @@ fn programs_get_bytes_and_people_get_json() {
 }
 
 #[test]
+fn columns_include_the_fields_that_no_record_fills() {
+    let site = Site::start();
+    let proto = "syntax = \"proto3\"; message M { int32 id = 1; optional string note = 2; }";
+    let json = r#"{"type":"object","properties":{"id":{"type":"integer"},"note":{}}}"#;
+    for (topic, file, schema) in [("p", "m.proto", proto), ("j", "m.json", json)] {
+        site.run(&format!("topic create {topic} -p 1")).good();
+        site.write(file, schema);
+        site.run(&format!("schema add {topic}-value {file}")).good();
+        site.run_with(&format!("produce {topic} --value-schema {topic}-value"), r#"{"id":7}"#)
+            .good();
+        let export =
+            |columns| site.run(&format!("consume {topic} --format csv --columns {columns}"));
+        for columns in ["all", "id,note"] {
+            let csv = export(columns).good().stdout;
+            assert!(csv.lines().next().unwrap().ends_with(r#""key","id","note""#), "{csv}");
+        }
+        export("id,notes").failed(2, &["no record has the column notes"]);
+    }
+}
+
+#[test]
 fn mismatch_names_its_line_and_field() {
     let site = Site::with_orders();
     let lines = "{\"id\":1}\n{\"id\":true}\n";
