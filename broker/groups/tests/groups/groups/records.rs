@@ -34,6 +34,7 @@ fn every_kind() -> Vec<(&'static str, ShardRecord)> {
     let number = TransactionNumber::new(9);
     let pending = PendingOffset { producer: PRODUCER, number, offset: an_offset() };
     let commit = Basis::Commit { offset: Offset::new(41), time: TIME };
+    let delta = a_save(1, Basis::Save { id: 6 });
     vec![
         ("offset", ShardRecord::Offset(group(), topic_partition(topic, 3), Some(an_offset()))),
         ("offset_gone", ShardRecord::Offset(group(), topic_partition(topic, 3), None)),
@@ -75,15 +76,7 @@ fn every_kind() -> Vec<(&'static str, ShardRecord)> {
             "snapshot",
             ShardRecord::Save(group(), topic_partition(topic, 3), 0, Some(a_save(0, commit))),
         ),
-        (
-            "delta",
-            ShardRecord::Save(
-                group(),
-                topic_partition(topic, 3),
-                1,
-                Some(a_save(1, Basis::Save { id: 6 })),
-            ),
-        ),
+        ("delta", ShardRecord::Save(group(), topic_partition(topic, 3), 1, Some(delta))),
         ("save_gone", ShardRecord::Save(group(), topic_partition(topic, 3), 1, None)),
         ("queue_topic", ShardRecord::QueueTopic(group(), "jobs".into(), Some(topic))),
         ("queue_topic_gone", ShardRecord::QueueTopic(group(), "jobs".into(), None)),

@@ -28,6 +28,7 @@ const NONE: i64 = -1;
 const AGAIN: i64 = -88;
 
 /// The only member of the group `g`, which reads the topic `t`, and the logs of that topic.
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about client and cluster")]
 struct Reader {
     tester: Tester,
     is_classic: bool,

@@ -86,7 +86,17 @@ async fn finished_jobs_of_both_topics_stay_finished() {
     accident.send("b1 b2 b3 b4").await;
     accident.work("b1 b2 b3", &["b2"]).await;
     assert!(accident.merge().await.iter().all(|merged| merged.warnings.is_empty()));
-    accident.assert_jobs("a1 a3 b2 b4").await;
+    // The failed jobs come when their backoff has ended, so their place is open.
+    let queue = accident.fixture.client().queue(QUEUE);
+    let mut jobs = Vec::new();
+    while jobs.len() < 4 {
+        jobs.extend(within(queue.receive(10, Duration::from_secs(20))).await.unwrap());
+    }
+    let mut received: Vec<_> = jobs.iter().filter_map(|job| job.record.value.as_deref()).collect();
+    received.sort_unstable();
+    assert_eq!(received, [b"a1", b"a3", b"b2", b"b4"]);
+    accident.send("last").await;
+    accident.work("last", &[]).await;
 }
 
 #[tokio::test]
