@@ -630,6 +630,7 @@ impl Server {
                         eligible: Vec::new(),
                         moving: None,
                         is_pinned: false,
+                        may_have_markers: false,
                     })
                     .collect(),
                 configs: Vec::new(),

@@ -83,7 +83,7 @@ apis! {
     /// Adds partitions, changes settings.
     AlterTopics(AlterTopicsRequest) = 12, "alter_topics", 0..=1;
     /// Settings, offsets and sizes of topics.
-    DescribeTopics(DescribeTopicsRequest) = 13, "describe_topics", 0..=2;
+    DescribeTopics(DescribeTopicsRequest) = 13, "describe_topics", 0..=3;
     /// Requests compaction runs, and reports the state of compacted logs.
     CompactTopics(CompactTopicsRequest) = 14, "compact_topics", 0..=0;
     /// Checks that the cluster is healthy, or that a broker may be stopped.

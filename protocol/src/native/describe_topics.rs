@@ -92,6 +92,8 @@ message! {
         /// Whether an operator has placed it, so that the balancer does not move it to even out
         /// the load.
         pub is_pinned: bool where version >= 2,
+        /// Whether the log has had a transaction, so that markers may take some of its offsets.
+        pub may_have_markers: bool where version >= 3,
     }
 
     /// The move of a partition to other brokers.

@@ -33,6 +33,7 @@ fn topic(id: TopicId, name: &str, end: i64) -> DescribedTopic {
         eligible: Vec::new(),
         moving: None,
         is_pinned: false,
+        may_have_markers: false,
     };
     let partitions = vec![partition];
     DescribedTopic {

@@ -21,8 +21,8 @@ const PIPE_HEADS: [&str; 8] =
 /// Options of `thalweg topic list`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "RECORDS counts offsets, so it includes the markers of transactions, and is an upper \
-    bound (≤) for a compacted topic. SIZE is that of one replica of each partition. A question mark \
+    after_help = "RECORDS counts offsets, so it is an upper bound (≤) for a topic with compaction or \
+    transactions. SIZE is that of one replica of each partition. A question mark \
     stands for a figure that a leader has not reported."
 )]
 pub(crate) struct TopicListArgs {

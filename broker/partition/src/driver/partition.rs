@@ -75,6 +75,8 @@ pub struct Description {
     pub log_end: Offset,
     /// The size on disk.
     pub bytes: u64,
+    /// False if the log has never had a transaction.
+    pub may_have_markers: bool,
 }
 
 /// The parts of a new partition.
@@ -329,6 +331,7 @@ impl Partition {
             high_watermark,
             log_end: self.reader.log_end(),
             bytes: self.reader.bytes_on_disk(),
+            may_have_markers: self.reader.may_have_markers(),
         }
     }
 
@@ -340,6 +343,7 @@ impl Partition {
             high_watermark,
             log_end,
             bytes: log_bytes,
+            ..
         } = self.describe();
         if let Some(figures) = &self.naming.load().figures {
             figures.show(&PartitionFigures {

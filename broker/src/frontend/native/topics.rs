@@ -247,6 +247,7 @@ fn described_partition(
         moving: moving
             .map(|moving| native::ReplicaMove { from: moving.from.clone(), to: moving.to.clone() }),
         is_pinned: described.partition.pinned,
+        may_have_markers: log.is_some_and(|log| log.may_have_markers),
     }
 }
 

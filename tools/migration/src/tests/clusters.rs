@@ -72,6 +72,7 @@ pub(crate) fn described_topic(partitions: usize, settings: &[(&str, &str)]) -> D
         eligible: Vec::new(),
         moving: None,
         is_pinned: false,
+        may_have_markers: false,
     });
     let configs = settings.iter().map(|&(key, value)| DescribedConfig {
         key: key.to_owned(),

@@ -10,7 +10,7 @@ use crate::values;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordCount {
     offsets: i64,
-    /// Compaction leaves offsets without a record.
+    /// Compaction and the markers of transactions leave offsets without a record.
     has_gaps: bool,
     /// The number of partitions whose offsets no broker has reported.
     partitions_unknown: usize,
@@ -27,10 +27,11 @@ impl RecordCount {
         topic: &DescribedTopic,
         end: impl Fn(&DescribedPartition) -> Option<Offset>,
     ) -> Self {
-        let has_gaps = topic
+        let is_compacted = topic
             .configs
             .iter()
             .any(|config| config.key == "cleanup.policy" && config.value.contains("compact"));
+        let has_gaps = is_compacted || topic.partitions.iter().any(|log| log.may_have_markers);
         let mut count = Self { offsets: 0, has_gaps, partitions_unknown: 0 };
         for partition in &topic.partitions {
             match end(partition) {

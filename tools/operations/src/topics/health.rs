@@ -111,7 +111,7 @@ pub fn placement(topic: &DescribedTopic) -> Vec<String> {
         pinned.map(|described| (topic.name.as_str(), described.partition.get())),
     );
     let pinned = (!pinned.is_empty()).then(|| {
-        format!("pinned: {pinned}; `thalweg cluster move {} --unpin` leaves the placement to the balancer", topic.name)
+        format!("pinned: {pinned}; `thalweg cluster move {topic} --unpin` leaves the placement to the balancer", topic = topic.name)
     });
     automatic.into_iter().chain(pinned).collect()
 }
@@ -139,6 +139,7 @@ mod tests {
             error: None,
             moving: None,
             is_pinned: false,
+            may_have_markers: false,
         }
     }
 
