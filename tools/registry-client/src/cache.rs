@@ -56,6 +56,8 @@ pub(crate) struct Cache {
     failures: HashMap<Option<Named>, (Instant, DecodeError)>,
     /// The expiry and the number of requests for keys that have turned out to have no schema.
     wrong_guesses: HashMap<KeyKind, (Instant, usize)>,
+    /// The expiry, and whether such keys may have the schema. Subjects can be added at any time.
+    key_schemas: HashMap<(KeyKind, SchemaId), (Instant, bool)>,
 }
 
 impl Cache {
@@ -94,6 +96,17 @@ impl Cache {
     pub(crate) fn wrong_guesses(&self, kind: &KeyKind, now: Instant) -> usize {
         let recent = self.wrong_guesses.get(kind).filter(|(expiry, _)| now < *expiry);
         recent.map_or(0, |(_, count)| *count)
+    }
+
+    pub(crate) fn is_key_schema(&self, key: &(KeyKind, SchemaId), now: Instant) -> Option<bool> {
+        self.key_schemas.get(key).filter(|(expiry, _)| now < *expiry).map(|(_, fits)| *fits)
+    }
+
+    pub(crate) fn insert_key_schema(&mut self, key: (KeyKind, SchemaId), fits: bool, now: Instant) {
+        if self.key_schemas.len() >= FAILURES_MAX {
+            self.key_schemas.clear();
+        }
+        self.key_schemas.insert(key, (now + FAILURE_LIFETIME, fits));
     }
 
     pub(crate) fn insert_wrong_guess(&mut self, kind: KeyKind, now: Instant) {

@@ -7,7 +7,7 @@
 //! A 64-bit integer from 16,777,216 on resembles the framing. So decoding a key of eight bytes, or
 //! with an id of at least that number, is a *guess*: the key counts as binary, without a warning,
 //! unless it fits its schema exactly. With the cluster's registry, the same holds for values,
-//! except in a search.
+//! except in a search, and the schema of such a key also needs a subject that suits its topic.
 //!
 //! After three wrong guesses, the registry is not asked about similar keys of that topic for ten
 //! seconds. A search allows 100 wrong guesses; beyond them it is incomplete, and says so.
@@ -19,8 +19,8 @@ use std::time::Duration;
 use thalweg_client::Admin;
 use thalweg_protocol::batch::HeadersRef;
 use thalweg_schema_formats::{
-    Annotations, Form, KEY_SCHEMA_HEADER, Schema, SchemaFormat, SchemaKey, SchemaWithReferences,
-    VALUE_SCHEMA_HEADER, may_be_coincidence, schema_id, split, split_header,
+    Annotations, Form, KEY_SCHEMA_HEADER, Schema, SchemaFormat, SchemaId, SchemaKey,
+    SchemaWithReferences, VALUE_SCHEMA_HEADER, may_be_coincidence, schema_id, split, split_header,
 };
 use tokio::time::{Instant, timeout};
 
@@ -257,7 +257,8 @@ impl Decoder {
         let Annotations { type_name, raw_fields, .. } = &decoded.annotations;
         let has_type_of_value = type_name.is_some() && value_schema == Some(id);
         let has_schema = match &decoded.json {
-            Ok(_) => raw_fields.is_empty() && !has_type_of_value,
+            Ok(_) if !raw_fields.is_empty() || has_type_of_value => false,
+            Ok(_) => part == RecordPart::Value || shared.is_key_schema(&kind, id).await,
             // Without the registry, nothing shows that the key is an integer.
             Err(error) => matches!(error, DecodeError::Unavailable { .. }),
         };
@@ -333,6 +334,22 @@ impl Shared {
             Err(error) => (Err(error), Annotations::default()),
         };
         Decoded { schema: id, format, json, annotations }
+    }
+
+    /// True also if that cannot be checked, because the key fits the schema.
+    async fn is_key_schema(&self, kind: &KeyKind, id: SchemaId) -> bool {
+        let Some(topic) = kind.topic.as_deref().filter(|_| self.registry.is_of_cluster()) else {
+            return true;
+        };
+        let key = (kind.clone(), id);
+        let known = self.cache().is_key_schema(&key, Instant::now());
+        if let Some(fits) = known {
+            return fits;
+        }
+        let lookup = Box::pin(self.registry.is_key_schema(id, topic, kind.value_schema));
+        let fits = !matches!(timeout(FETCH_MAX, lookup).await, Ok(Ok(false)));
+        self.cache().insert_key_schema(key, fits, Instant::now());
+        fits
     }
 
     async fn schema(&self, named: &Named) -> Result<Arc<Schema>, DecodeError> {

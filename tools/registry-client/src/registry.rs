@@ -236,6 +236,35 @@ impl Registry {
         Ok(String::new())
     }
 
+    /// Whether a key of `topic` may have this schema: its subject belongs to that topic, to no
+    /// topic, or to the topic of the value's schema, as in a copied record.
+    pub(crate) async fn is_key_schema(
+        &self,
+        key: SchemaId,
+        topic: &str,
+        value: Option<SchemaId>,
+    ) -> Result<bool, RegistryError> {
+        if !self.context_of(key, topic).await?.is_empty() {
+            return Ok(true);
+        }
+        let value_subjects = match value {
+            Some(value) => self.subjects_of(value).await?,
+            None => Vec::new(),
+        };
+        let fits = |subject: &String| match subject.strip_suffix("-key") {
+            Some(owner) => {
+                owner == topic || value_subjects.contains(&RecordPart::Value.subject(owner))
+            }
+            None => !subject.ends_with("-value"),
+        };
+        Ok(self.subjects_of(key).await?.iter().any(fits))
+    }
+
+    async fn subjects_of(&self, id: SchemaId) -> Result<Vec<String>, RegistryError> {
+        let path = format!("/schemas/ids/{id}/subjects?deleted=true");
+        Ok(self.find(&path).await?.unwrap_or_default())
+    }
+
     /// Fetches the references of a schema, depth first. Only the context of its `subject` matters.
     ///
     /// As in Confluent's clients, the first reference with a name decides its version, and versions

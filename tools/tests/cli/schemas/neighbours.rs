@@ -1,5 +1,6 @@
 //! Schemas where transactions, queues and compaction meet them.
 
+use serde_json::json;
 use thalweg_harness::Broker;
 
 use super::{Site, optional_note, order};
@@ -11,6 +12,8 @@ fn transaction_encodes_records_but_cannot_write_schemas() {
     site.run_with(produce, "{\"id\":1}\n{\"id\":\"x\"}").failed(1, &["nothing was committed"]);
     site.run_with(produce, "{\"id\":2}").good();
     assert_eq!(site.values("orders"), "{\"id\":2}\n");
+    let listed = site.run("topic list").good().stdout;
+    assert!(listed.contains('≤'), "markers count as records: {listed}");
 
     site.run_with("produce _schemas --key-separator : --transaction shop", "a:b")
         .failed(1, &["schema.registry=true", "use `thalweg schema`"]);
@@ -45,4 +48,24 @@ fn compaction_keeps_all_versions_and_frees_no_id() {
         assert_eq!(site.json(&format!("schema show orders-value@{version}"))["id"], version);
     }
     assert_eq!(site.add("new-value --output json", r#""long""#).good().json()["id"], 4);
+}
+
+#[test]
+fn integer_key_gets_no_schema_of_another_topic() {
+    // Schema 1 with the number 8,192, and also the 64-bit integer 25,198,593.
+    const KEY: &str = "AAAAAAGAgAE=";
+    // Schema 2 with the order 1.
+    const ORDER: &str = "AAAAAAIC";
+    let site = Site::start();
+    site.run("topic create orders counts copies -p 1").good();
+    site.add("orders-key", r#""long""#).good();
+    site.add("orders-value", &order(&[])).good();
+    for (topic, value, is_decoded) in
+        [("orders", "eA==", true), ("counts", "eA==", false), ("copies", ORDER, true)]
+    {
+        let record = json!({"key_base64": KEY, "value_base64": value});
+        site.run_with(&format!("produce {topic} --format json"), &record.to_string()).good();
+        let read = site.run(&format!("consume {topic} --format json")).good().json();
+        assert_eq!(read["key"] == "8192", is_decoded, "{topic}: {read}");
+    }
 }
