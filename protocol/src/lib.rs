@@ -6,7 +6,8 @@
 //!
 //! Owns the record batch ([`batch`]), the native protocol ([`native`]), Kafka's protocol
 //! ([`kafka`]), the frames of both ([`frame`]), users, ACLs and quotas as values ([`access`]), the
-//! conditions of a search ([`filter`]), and the shared identifiers and error codes.
+//! conditions of a search ([`filter`]), the escaping of clients' texts ([`text`]), and the shared
+//! identifiers and error codes.
 //! Never does I/O, reads a clock or awaits.
 //!
 //! Invariant: decoding never panics, and allocates no more than the received bytes justify.
@@ -28,6 +29,7 @@ pub mod native;
 mod offset;
 #[cfg(feature = "testing")]
 pub mod testing;
+pub mod text;
 mod time_range;
 mod transaction;
 

@@ -75,17 +75,17 @@ impl ClientSettings<'_> {
     }
 
     fn command_line(&self) -> String {
-        let tls = match self.ca_file() {
+        let options = match self.ca_file() {
             Some(ca_file) => format!(" --ca-file {}", shell_word(&ca_file)),
             None if self.tls => " --tls".to_owned(),
             None => String::new(),
         };
         format!(
             "# thalweg; it asks for the password, or takes it with --password-file FILE\n\
-             thalweg context add {} --broker {}{tls} --user={}\n",
-            file_stem(self.user),
-            shell_word(&self.brokers.join(",")),
-            shell_word(self.user)
+             thalweg context add {context} --broker {brokers}{options} --user={user}\n",
+            context = shell_word(&file_stem(self.user)),
+            brokers = shell_word(&self.brokers.join(",")),
+            user = shell_word(self.user)
         )
     }
 

@@ -8,6 +8,7 @@ use thalweg_command::console::Console;
 use thalweg_command::context::{Context, Contexts, CredentialOptions};
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::values::shell_word;
 
 use crate::complete;
 
@@ -104,7 +105,10 @@ fn add(contexts: &mut Contexts, args: AddArgs) -> Result<String, Failure> {
         }
         Some(before) => format!("context {name} is {broker} now; it was {}", before.broker),
         None if is_used => format!("added context {name}"),
-        None => format!("added context {name}; `thalweg context use {name}` makes it the default"),
+        None => {
+            let word = shell_word(&name);
+            format!("added context {name}; `thalweg context use {word}` makes it the default")
+        }
     })
 }
 

@@ -96,11 +96,11 @@ impl IdentityError {
 
 /// The setting that confirms a new cluster. Both may have one id if `cluster_id` was set when the
 /// new one formed.
-fn keep_setting(own: ClusterId, former: ClusterId) -> String {
-    if own == former {
+fn keep_setting(cluster: ClusterId, former: ClusterId) -> String {
+    if cluster == former {
         "an empty folder and another `cluster_id`".to_owned()
     } else {
-        format!("`--set cluster_id={own}`")
+        format!("`--set cluster_id={cluster}`")
     }
 }
 

@@ -141,9 +141,9 @@ impl Disagreement {
         );
         format!(
             "{}. {effect}. Make their configurations agree, or run \
-             `thalweg cluster set {}=VALUE`",
+             `thalweg cluster set {setting}=VALUE`",
             self.difference(),
-            self.name
+            setting = self.name
         )
     }
 }

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use thalweg_protocol::text::shell_word;
+
 use crate::date::Date;
 
 /// A key file cannot be used. The message never contains a key or a password.
@@ -173,12 +175,3 @@ impl Problem {
 
 const WITH_NAMES: &str = "as with `-ext SAN=dns:HOST` of keytool, or with `-extfile` of `openssl \
                           x509` and a file with the line `subjectAltName=DNS:HOST`";
-
-/// Quotes a path, if necessary, for a command that the user copies.
-fn shell_word(path: &str) -> String {
-    if path.chars().all(|c| c.is_alphanumeric() || "/._-+:,@".contains(c)) {
-        path.to_owned()
-    } else {
-        format!("'{}'", path.replace('\'', r"'\''"))
-    }
-}

@@ -1,7 +1,7 @@
 //! Output: results go to standard output as tables or JSON, messages to standard error.
 //!
-//! Escapes control and bidirectional characters in everything but records and files, so that no
-//! command can forget it.
+//! Escapes control and bidirectional characters, so that no command can forget it. Only a pipe or a
+//! file gets the exact bytes of records and documents.
 
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::task::{Context, Poll};
@@ -99,13 +99,16 @@ impl Console {
         format!("\x1b[{code}m{text}\x1b[0m")
     }
 
-    /// Standard output, for records.
+    /// Standard output, for output that is escaped already.
     pub fn out(&mut self) -> &mut dyn Write {
         &mut self.out
     }
 
-    /// Writes bytes to standard output unchanged.
+    /// Writes a document to standard output: escaped on a terminal, and otherwise unchanged.
     pub fn bytes(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if self.is_terminal {
+            return self.out.write_all(escape::record(bytes).as_bytes());
+        }
         self.out.write_all(bytes)
     }
 

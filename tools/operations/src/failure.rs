@@ -76,6 +76,8 @@ impl Failure {
     /// A failure whose cause quotes a broker or the client library. Takes the subject and the
     /// remedy from that text, because their errors have no fields for them.
     pub fn quoting(kind: FailureKind, text: &str) -> Self {
+        // Such a text has one line, unless a name in it has a line break.
+        let text = &*values::printable(text);
         if let Some((problem, cause)) = released_wording::security_problem(text) {
             return Self::new(kind, cause).with_hint(remedy::of_security(problem));
         }

@@ -241,13 +241,13 @@ pub async fn restore_hint(admin: &Admin, name: &str) -> Option<String> {
 }
 
 /// Says how a topic in the trash comes back.
-pub fn way_back(name: &str, is_restore_denied: bool) -> String {
+pub fn way_back(topic: &str, is_restore_denied: bool) -> String {
     if is_restore_denied {
         format!(
-            "you may not restore it; ask an administrator to run `thalweg trash restore {name}`"
+            "you may not restore it; ask an administrator to run `thalweg trash restore {topic}`"
         )
     } else {
-        format!("`thalweg trash restore {name}` brings it back")
+        format!("`thalweg trash restore {topic}` brings it back")
     }
 }
 

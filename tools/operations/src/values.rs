@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use thalweg_client::{BrokerId, TimestampMs};
 use thalweg_config::LikelySeconds;
+pub use thalweg_protocol::text::{is_invisible, printable, shell_word};
 pub use thalweg_units::readable_size as size;
 use thalweg_units::{ByteSize, Millis};
 
@@ -51,39 +52,6 @@ pub(crate) fn text_crc(text: &str) -> u32 {
     let mut crc = flate2::Crc::new();
     crc.update(text.as_bytes());
     crc.sum()
-}
-
-/// Whether a character commands a terminal, ends a line, reorders the text around it, or cannot be
-/// seen.
-pub fn is_invisible(character: char) -> bool {
-    character.is_control()
-        || matches!(
-            character,
-            '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}'
-        )
-}
-
-/// Escapes the [invisible](is_invisible) characters in a client's text, so that it cannot command a
-/// terminal or forge a line.
-pub fn printable(text: &str) -> String {
-    let mut printable = String::with_capacity(text.len());
-    for char in text.chars() {
-        if is_invisible(char) {
-            printable.extend(char.escape_debug());
-        } else {
-            printable.push(char);
-        }
-    }
-    printable
-}
-
-/// Quotes a text, if necessary, for a command that the user copies.
-pub fn shell_word(text: &str) -> String {
-    if !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || "/._-+:,@%".contains(c)) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
 }
 
 /// Parses a whole number.

@@ -77,7 +77,8 @@ impl CanArgs {
                     format!("no ACL allows user {user:?} to {operation} {resource}")
                 }
             };
-            console.line(&format!("{}: {reason}", if allowed { "allowed" } else { "denied" }))?;
+            console
+                .heading(&format!("{}: {reason}", if allowed { "allowed" } else { "denied" }))?;
         }
         if allowed {
             if user == ANONYMOUS && *kind == ResourceKind::Cluster {

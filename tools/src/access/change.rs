@@ -37,7 +37,7 @@ pub(super) fn print_acls(
         return console.json(&Changed { user, done, acls: shown(acls) });
     }
     for acl in acls {
-        console.line(&format!("{done}: {acl}"))?;
+        console.heading(&format!("{done}: {acl}"))?;
     }
     Ok(())
 }

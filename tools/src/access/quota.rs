@@ -139,7 +139,7 @@ fn print_changed(console: &mut Console, done: &str, quotas: &[Quota]) -> Result<
         return console.json(&shown(quotas));
     }
     for quota in quotas {
-        console.line(&format!("{done} for {}: {}", quota.entity, quota_in_words(quota)))?;
+        console.heading(&format!("{done} for {}: {}", quota.entity, quota_in_words(quota)))?;
     }
     Ok(())
 }

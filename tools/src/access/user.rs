@@ -182,7 +182,7 @@ async fn add(args: AddArgs, console: &mut Console) -> Result<(), Failure> {
     let added = access::add_user(&admin, name, &password, &args.roles.named()).await?;
     let acls = noted(added, console);
     if !console.is_json() {
-        console.line(&format!("added user {name}"))?;
+        console.heading(&format!("added user {name}"))?;
         print_acls(console, name, "added", &acls)?;
     }
     args.password.hand_over(console, &connection, (name, &password), &acls, None)
@@ -210,7 +210,7 @@ async fn set_password(args: NewPasswordArgs, console: &mut Console) -> Result<()
     let changed = access::set_password(&admin, name, &password, args.keep_former).await?;
     let NewPassword { acls, former_until } = noted(changed, console);
     if !console.is_json() {
-        console.line(&format!("set the password of user {name}"))?;
+        console.heading(&format!("set the password of user {name}"))?;
         if let Some(until) = former_until {
             console
                 .line(&format!("the former password works until {}", timestamp::print(until)))?;
@@ -228,7 +228,7 @@ async fn end_former_password(subject: &UserArgs, console: &mut Console) -> Resul
     if console.is_json() {
         return console.json(&EndedPassword { user, ended });
     }
-    Ok(console.line(&if ended {
+    Ok(console.heading(&if ended {
         format!("ended the former password of user {user}")
     } else {
         format!("user {user} has no former password")
@@ -258,7 +258,7 @@ async fn remove(args: RemoveArgs, console: &mut Console) -> Result<(), Failure> 
     }
     let acls = noted(access::remove_user(&admin, name).await?, console);
     if !console.is_json() {
-        console.line(&format!("removed user {name}"))?;
+        console.heading(&format!("removed user {name}"))?;
     }
     print_acls(console, name, "removed", &acls)
 }

@@ -370,10 +370,10 @@ fn note_newer_format(former: &Manifest, manifest: &Manifest, console: &Console) 
 
 fn note_kept_state(kept: &EarlierState, console: &Console) {
     console.note(&format!(
-        "note: until {}, `thalweg backup restore --state {}` restores the state before this run, which still has: {}",
+        "note: until {}, `thalweg backup restore --state {state}` restores the state before this run, which still has: {}",
         timestamp::print(TimestampMs::new(kept.expires_at)),
-        kept.backup.run,
-        first_names(&kept.losses)
+        first_names(&kept.losses),
+        state = kept.backup.run
     ));
 }
 

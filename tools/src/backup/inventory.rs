@@ -366,8 +366,9 @@ fn topic(described: &DescribedTopic) -> Result<BackedUpTopic, Failure> {
              right describe-configs"
         ))
         .with_hint(format!(
-            "an admin allows it with `thalweg user grant NAME --read {name}`; --topic \
-             names the topics to back up"
+            "an admin allows it with `thalweg user grant NAME --read {topic}`; --topic \
+             names the topics to back up",
+            topic = described.name
         )));
     }
     let entries = |is_wanted: fn(&DescribedConfig) -> bool| {

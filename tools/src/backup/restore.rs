@@ -129,11 +129,11 @@ impl RestoreArgs {
         format!(
             "restored as the new cluster {cluster}\n\n\
              Start its broker without `join` and `cluster_id`{}:\n  \
-             thalweg serve --data-dir {} --listen HOST:PORT\n\
+             thalweg serve --data-dir {folder} --listen HOST:PORT\n\
              It may take an address of the original only if no broker of another cluster still calls that address.\n\
              Further brokers start with empty folders and `--join HOST:PORT`.",
             if is_secured { ", and with settings for TLS and `access.mode`" } else { "" },
-            shell_word(&self.data_dir.display().to_string())
+            folder = shell_word(&self.data_dir.display().to_string())
         )
     }
 }

@@ -231,9 +231,9 @@ fn text(found: &CopiedMetadata, shown: &RecoveryJson, losses: &str) -> String {
     let others: Vec<&str> = found.others.iter().map(|(_, address)| address.as_str()).collect();
     let next = if let Some(aside) = &shown.forgotten {
         format!(
-            "put aside as {}. Start the broker with `--join {}`: it copies the cluster's",
+            "put aside as {}. Start the broker with `--join {join}`: it copies the cluster's",
             aside.display(),
-            others.join(",")
+            join = others.join(",")
         )
     } else if shown.recovered {
         format!(

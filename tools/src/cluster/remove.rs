@@ -182,15 +182,15 @@ fn consequences(removed: BrokerId, lost: &[(LastCopy, Option<BrokerId>)]) -> Vec
 }
 
 fn leaderless(copy: &LastCopy) -> String {
-    let at = format!("{}:{}", copy.topic, copy.partition);
+    let topic_partition = format!("{}:{}", copy.topic, copy.partition);
     if is_name_in_trash(&copy.topic) {
         return format!(
-            "{at} is deleted, and has no leader: purge its topic with `thalweg trash purge`, or restore it and elect a leader"
+            "{topic_partition} is deleted, and has no leader: purge its topic with `thalweg trash purge`, or restore it and elect a leader"
         );
     }
     let others: Vec<String> = copy.others.iter().map(ToString::to_string).collect();
     format!(
-        "{at} has no leader: start one of its brokers, {}, then `thalweg cluster elect {at} --unclean`",
+        "{topic_partition} has no leader: start one of its brokers, {}, then `thalweg cluster elect {topic_partition} --unclean`",
         others.join(", ")
     )
 }

@@ -85,10 +85,10 @@ impl UpgradeArgs {
 
 /// The raise leaves the trash off, unless a broker's file has chosen a default.
 async fn offer_trash(admin: &Admin, console: &Console) {
-    let key = Defaults::name_of(TRASH_MS);
-    if is_set(admin, &key, "0").await {
+    let setting = Defaults::name_of(TRASH_MS);
+    if is_set(admin, &setting, "0").await {
         console.note(&format!(
-            "note: the deletion of a topic is still final; `thalweg cluster set {key}=1d` switches the trash on"
+            "note: the deletion of a topic is still final; `thalweg cluster set {setting}=1d` switches the trash on"
         ));
     }
 }

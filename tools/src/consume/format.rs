@@ -8,6 +8,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use thalweg_client::{Client, ConsumedRecord};
+use thalweg_command::console::Console;
+use thalweg_command::escape;
 use thalweg_command::stderr::note;
 use thalweg_operations::export::{CsvRows, ExportedRecords, JsonObjects};
 use thalweg_operations::read::{ColumnChoice, Encoding, JsonRecord};
@@ -215,11 +217,18 @@ enum RecordWriter {
 pub(crate) struct Printer {
     writer: RecordWriter,
     encoding: Encoding,
+    /// A terminal would obey the escape sequences in a record.
+    is_for_terminal: bool,
 }
 
 impl Printer {
     /// Checks that the options fit.
-    pub(crate) fn new(format: Format, csv: &CsvArgs, encoding: Encoding) -> Result<Self, Failure> {
+    pub(crate) fn new(
+        format: Format,
+        csv: &CsvArgs,
+        encoding: Encoding,
+        console: &Console,
+    ) -> Result<Self, Failure> {
         let writer = match format {
             Format::Csv | Format::JsonObject if encoding == Encoding::Base64 => {
                 return Err(Failure::usage(
@@ -238,7 +247,7 @@ impl Printer {
             ]),
             Format::Pattern(pieces) => RecordWriter::Pattern(pieces),
         };
-        Ok(Self { writer, encoding })
+        Ok(Self { writer, encoding, is_for_terminal: console.is_terminal() })
     }
 
     /// Finds or checks the columns of CSV. `records` is `None` for a pattern of topics, whose
@@ -261,15 +270,41 @@ impl Printer {
 
     /// Writes what precedes the records.
     pub(crate) fn begin(&mut self, out: &mut dyn Write) -> io::Result<()> {
-        if let RecordWriter::Rows(rows) = &mut self.writer {
-            rows.write_heading(out)?;
-            note_changes(rows.take_notes());
-        }
-        Ok(())
+        let RecordWriter::Rows(rows) = &mut self.writer else { return Ok(()) };
+        let mut heading = Vec::new();
+        rows.write_heading(&mut heading)?;
+        note_changes(rows.take_notes());
+        self.write_escaped(out, &heading)
     }
 
     /// Writes one record.
     pub(crate) fn write(
+        &mut self,
+        out: &mut dyn Write,
+        record: &ConsumedRecord,
+        decoded: &DecodedRecord,
+    ) -> Result<(), Failure> {
+        if !self.is_for_terminal {
+            return self.write_exact(out, record, decoded);
+        }
+        let mut exact = Vec::new();
+        self.write_exact(&mut exact, record, decoded)?;
+        Ok(self.write_escaped(out, &exact)?)
+    }
+
+    /// Escapes only for a terminal. JSON keeps its value.
+    fn write_escaped(&self, out: &mut dyn Write, exact: &[u8]) -> io::Result<()> {
+        let escaped = match self.writer {
+            _ if !self.is_for_terminal => return out.write_all(exact),
+            RecordWriter::Pattern(_) | RecordWriter::Rows(_) => escape::record(exact),
+            RecordWriter::Json | RecordWriter::Objects(_) => {
+                escape::json(&String::from_utf8_lossy(exact))
+            }
+        };
+        out.write_all(escaped.as_bytes())
+    }
+
+    fn write_exact(
         &mut self,
         out: &mut dyn Write,
         record: &ConsumedRecord,

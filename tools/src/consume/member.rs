@@ -105,7 +105,7 @@ pub(super) async fn read(
         }
     };
     let id = consumer.member_id().unwrap_or_default();
-    console.note(&format!("group {group}: joined as member {id}"));
+    console.note(&format!("group {}: joined as member {id}", values::printable(group)));
     let mut checks = interval(CHECK_EVERY);
     checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut member = Member {
@@ -379,7 +379,7 @@ impl Member<'_> {
         result: Result<(), Failure>,
         console: &mut Console,
     ) -> Result<MemberReport, Failure> {
-        let group = self.group;
+        let group = values::printable(self.group);
         let written = self.output.advance(console).and_then(|()| self.output.end_line());
         if timeout(CLOSE_MAX, self.commit(console)).await.is_err() {
             console.note(
@@ -441,7 +441,7 @@ impl Member<'_> {
         event: &GroupEvent,
         console: &mut Console,
     ) -> Result<(), Failure> {
-        let group = self.group;
+        let group = values::printable(self.group);
         self.output.make_room_for_note()?;
         if let GroupEvent::Revoked { partitions, .. } | GroupEvent::Lost { partitions, .. } = event
         {

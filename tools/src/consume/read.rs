@@ -12,6 +12,7 @@ use thalweg_command::runtime::runtime;
 use thalweg_operations::export::ExportedRecords;
 use thalweg_operations::failure::{Failure, trying_on};
 use thalweg_operations::read::{Gap, RangeReader, ReadRequest, Reason, Start};
+use thalweg_operations::values::shell_word;
 
 use super::deadline::{Deadline, IdleTimer};
 use super::format::{Format, Printer};
@@ -51,7 +52,7 @@ impl ConsumeArgs {
         let registry = self.registry.decoder(&client)?;
         let decoder =
             self.registry.for_printing(&registry, |raw| format.parts(raw), encoding, console);
-        let mut printer = Printer::new(format, &self.csv, encoding)?;
+        let mut printer = Printer::new(format, &self.csv, encoding, console)?;
         let request = match &self.group {
             Some(group) => self.request_of(group),
             None => self.request(),
@@ -98,7 +99,8 @@ impl ConsumeArgs {
         if !has_noted_gaps && read.records == 0 {
             console.note(&format!(
                 "note: nothing of {} was left for this member; `thalweg group describe {group}` shows where the group stands",
-                self.subject()
+                self.subject(),
+                group = shell_word(group)
             ));
         }
         Ok(())

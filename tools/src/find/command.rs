@@ -191,7 +191,8 @@ impl FindArgs {
         let encoding = self.encoding(console);
         let parts = |raw| self.format.as_ref().map(|format| format.parts(raw)).unwrap_or_default();
         let mut decoder = self.registry.for_printing(&request.decoder, parts, encoding, console);
-        let printer = self.format.clone().map(|format| Printer::new(format, &self.csv, encoding));
+        let printer =
+            self.format.clone().map(|format| Printer::new(format, &self.csv, encoding, console));
         let mut printer = printer.transpose()?;
         let mut finder = Finder::start(&client, &request).await?;
         if let Some(printer) = &mut printer {

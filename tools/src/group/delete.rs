@@ -6,7 +6,7 @@ use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{self, OffsetDeletion, QueueSettings, TopicScope};
 use thalweg_operations::trash;
-use thalweg_operations::values::count;
+use thalweg_operations::values::{count, printable};
 
 use super::kinds::Kinds;
 use crate::complete;
@@ -62,7 +62,7 @@ impl DeleteArgs {
                 offsets = format!("{offsets} and {}", hidden_offsets(details.hidden_topics));
             }
             let noun = if is_queue { "queue" } else { "group" };
-            let what = format!("{noun} {} with its {offsets}", self.group);
+            let what = format!("{noun} {} with its {offsets}", printable(&self.group));
             confirm(console, &what, kinds.noun(), &self.group)?;
         }
         let done = groups::delete(&admin, &self.group).await?;
@@ -94,7 +94,8 @@ impl DeleteOffsetsArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
         let deletion = OffsetDeletion::plan(&admin, &self.group, &self.topics).await?;
-        let what = format!("{} of group {}", count(deletion.offsets, "offset"), self.group);
+        let offsets = count(deletion.offsets, "offset");
+        let what = format!("{offsets} of group {}", printable(&self.group));
         if !self.yes {
             confirm(console, &what, "group", &self.group)?;
         }

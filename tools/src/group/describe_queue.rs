@@ -38,8 +38,7 @@ pub(super) fn print(inspected: &Inspected, console: &mut Console) -> Result<(), 
 fn print_settings(settings: &QueueSettings, console: &mut Console) -> Result<(), Failure> {
     console.line(&match settings.dead_letter_topic() {
         Some(topic) if !settings.effective().writes_letters => format!(
-            "dead jobs stay in the queue until `thalweg queue alter --dead-letter-topic {}` allows their letters",
-            printable(topic)
+            "dead jobs stay in the queue until `thalweg queue alter --dead-letter-topic {topic}` allows their letters"
         ),
         Some(topic) => format!("dead letters go to topic {}", printable(topic)),
         None => "dead records are dropped, because the queue has no dead-letter topic".to_owned(),

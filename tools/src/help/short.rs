@@ -130,7 +130,7 @@ impl ShortPage<'_> {
     }
 
     /// `named` are the options without a row, and `folded` those of the connection.
-    fn conclude(&mut self, path: &str, named: &[&Arg], folded: &[&Arg]) {
+    fn conclude(&mut self, command: &str, named: &[&Arg], folded: &[&Arg]) {
         self.lines.push(String::new());
         if !named.is_empty() {
             let names = named.iter().filter_map(|option| option.get_long());
@@ -143,11 +143,11 @@ impl ShortPage<'_> {
             let names: Vec<_> = common.map(|name| format!("--{name}")).collect();
             self.paragraph(&format!("Connection: {}, and more", names.join(", ")));
         }
-        self.paragraph(&if path.is_empty() {
+        self.paragraph(&if command.is_empty() {
             "`thalweg COMMAND -h` shows a command's examples, and `--help` all its options."
                 .to_owned()
         } else {
-            format!("`thalweg {path} --help` explains all options, such as --output json.")
+            format!("`thalweg {command} --help` explains all options, such as --output json.")
         });
     }
 

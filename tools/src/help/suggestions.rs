@@ -119,7 +119,7 @@ fn paths_where(parent: &Command, test: &dyn Fn(&Command) -> bool) -> Vec<String>
 
 /// `None` for no command, and for too many.
 fn listed(paths: &[String]) -> Option<String> {
-    let commands: Vec<_> = paths.iter().map(|path| format!("`thalweg {path}`")).collect();
+    let commands: Vec<_> = paths.iter().map(|command| format!("`thalweg {command}`")).collect();
     (1..=SUGGESTED_MAX).contains(&commands.len()).then(|| commands.join(" or "))
 }
 

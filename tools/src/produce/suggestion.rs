@@ -9,6 +9,7 @@ use thalweg_client::Client;
 use thalweg_command::runtime::spawn;
 use thalweg_operations::publish::{Draft, LineFormat, PlainParts, TopicRules};
 use thalweg_operations::schemas::subjects_of_topic;
+use thalweg_operations::values::shell_word;
 use thalweg_registry_client::Registry;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -65,9 +66,9 @@ async fn look_up(
     let subjects = timeout(LOOKUP_MAX, subjects_of_topic(&registry, &topic)).await.ok()?;
     let unused = plain.unused_subject(&subjects)?;
     Some(format!(
-        "warning: {line}: {}\n  hint: `--{}-schema {}` encodes JSON with that schema",
+        "warning: {line}: {}\n  hint: `--{part}-schema {subject}` encodes JSON with that schema",
         unused.warning(),
-        unused.part,
-        unused.subject
+        part = unused.part,
+        subject = shell_word(&unused.subject)
     ))
 }

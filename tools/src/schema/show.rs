@@ -82,7 +82,7 @@ impl ShowArgs {
         };
         let shown = schemas::show(&registry, &name).await?;
         if self.raw {
-            return Ok(writeln!(console.out(), "{}", shown.schema.trim_end())?);
+            return Ok(console.bytes(format!("{}\n", shown.schema.trim_end()).as_bytes())?);
         }
         if console.is_json() { console.json(&shown) } else { Ok(print(&shown, console)?) }
     }

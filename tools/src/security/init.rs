@@ -279,8 +279,8 @@ impl InitArgs {
                     self.installed(&SecurityFolder::at(&broker.folder)?)?.path().join(CONFIG_FILE);
                 let _ = writeln!(
                     text,
-                    "    thalweg serve --config {}",
-                    shell_word(&config.to_string_lossy())
+                    "    thalweg serve --config {file}",
+                    file = shell_word(&config.to_string_lossy())
                 );
             }
         }

@@ -31,16 +31,17 @@ pub(super) fn command(
              with this broker's settings for security, and a certificate for the other machine"
         );
     }
-    let secret = config.cluster_secret_file.as_ref().map(|file| file.display());
+    let secret_file = config.cluster_secret_file.as_ref();
+    let secret = secret_file.map(|file| shell_word(&file.to_string_lossy()));
     match (is_local, secret) {
         (true, None) => format!("thalweg serve --join {join}"),
         (true, Some(secret)) => {
             format!("thalweg serve --join {join} --cluster-secret-file {secret}")
         }
         (false, Some(secret)) => format!(
-            "thalweg serve --join {join} {} --cluster-secret-file {secret}\n           \
+            "thalweg serve --join {join} {options} --cluster-secret-file {secret}\n           \
              with the other machine's address for HOST, and a copy of the secret file",
-            same_listeners(config, listen)
+            options = same_listeners(config, listen)
         ),
         (false, None) => {
             "not without a secret: start this broker, too, with --cluster-secret-file FILE"

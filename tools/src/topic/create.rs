@@ -77,16 +77,16 @@ impl CreateArgs {
     /// Prints a note if an existing topic differs from the requested one.
     fn show_existing(
         &self,
-        name: &str,
+        topic: &str,
         partitions: i64,
         console: &mut Console,
     ) -> Result<(), Failure> {
         let counted = values::count(partitions, "partition");
-        console.line(&format!("topic {name} exists already, with {counted}"))?;
+        console.line(&format!("topic {topic} exists already, with {counted}"))?;
         if let Some(wanted) = self.partitions.filter(|wanted| i64::from(*wanted) > partitions) {
             console.flush()?;
             console.note(&format!(
-                "note: `thalweg topic alter {name} --partitions {wanted}` adds those that it lacks"
+                "note: `thalweg topic alter {topic} --partitions {wanted}` adds those that it lacks"
             ));
         }
         Ok(())

@@ -30,7 +30,7 @@ pub(super) struct IdleWarnings {
 
 impl IdleWarnings {
     pub(super) fn new(queue: &str) -> Self {
-        Self { queue: values::shell_word(queue), known: BTreeSet::new() }
+        Self { queue: queue.to_owned(), known: BTreeSet::new() }
     }
 
     /// Warns of new reasons.
@@ -45,7 +45,7 @@ impl IdleWarnings {
             note(&format!("warning: {}", reason.text(&self.queue)));
         }
         if is_paused && !found.contains(&IdleReason::Paused) {
-            note(&format!("note: queue {} is resumed", self.queue));
+            note(&format!("note: queue {} is resumed", values::printable(&self.queue)));
         }
         self.known = found;
     }
@@ -83,6 +83,7 @@ fn idle_reasons(details: &GroupDetails) -> BTreeSet<IdleReason> {
 
 impl IdleReason {
     fn text(&self, queue: &str) -> String {
+        let queue = values::shell_word(queue);
         match self {
             Self::NoTopic => format!(
                 "queue {queue} has no topic, so this worker gets no job; `thalweg queue alter {queue} --topic TOPIC` adds a topic"

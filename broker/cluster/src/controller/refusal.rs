@@ -57,7 +57,8 @@ pub enum Refusal {
     },
     /// The request would delete records of a protected topic.
     #[error(
-        "topic {name} is protected, which forbids {action}: first lift the protection in a separate step, such as `thalweg topic alter {name} --config deletion.protection=false`"
+        "topic {name} is protected, which forbids {action}: first lift the protection in a separate step, such as `thalweg topic alter {topic} --config deletion.protection=false`",
+        topic = .name
     )]
     Protected {
         name: TopicName,

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use thalweg_protocol::TimestampMs;
+use thalweg_protocol::text::shell_word;
 use thalweg_storage::LOST_METADATA_FILE;
 
 use super::frames::LOG_HEAD_BYTES;
@@ -237,10 +238,10 @@ fn without_copy(path: &Path, position: u64) -> String {
     let Some(data_dir) = path.ancestors().nth(2).filter(|_| position > unusable_max) else {
         return REPUBLISH.to_owned();
     };
+    let marker = shell_word(&data_dir.join(LOST_METADATA_FILE).to_string_lossy());
+    let file = shell_word(&path.to_string_lossy());
     format!(
-        "Without a copy and without other brokers, give up the changes from there on with `touch {}` and `truncate -s {position} {}`: the broker then starts, and deletes no records until you have checked the settings",
-        data_dir.join(LOST_METADATA_FILE).display(),
-        path.display()
+        "Without a copy and without other brokers, give up the changes from there on with `touch {marker}` and `truncate -s {position} {file}`: the broker then starts, and deletes no records until you have checked the settings"
     )
 }
 

@@ -214,9 +214,9 @@ impl AfterRestart {
                 partitions = blocked.len(),
                 "partitions have no leader: the logs here may have lost acknowledged records, and wait for a comparison with \
                  other replicas. Start the brokers that are down. If they are gone for good, decide without them for each \
-                 partition, for example: thalweg cluster elect {}:{} --unclean",
-                replica.topic(),
-                entry.index,
+                 partition, for example: thalweg cluster elect {topic}:{index} --unclean",
+                topic = replica.topic(),
+                index = entry.index,
             );
         }
         let partitions: Vec<_> = intact.iter().map(|it| it.replica.topic_partition()).collect();

@@ -151,7 +151,8 @@ fn show_lost_replicas(image: &Image, table: &PartitionTable, readiness: &Readine
     let count = 1 + lost.count();
     let reason = format!(
         "{count} offline, {name}:{index} among them: the disk, folder or log is missing or unusable; bring it back and \
-         restart this broker, or if it is lost, run `thalweg cluster rebuild {me}`"
+         restart this broker, or if it is lost, run `thalweg cluster rebuild {broker}`",
+        broker = known.id
     );
     if image.replica_count(me) == count {
         readiness.not_ready(LOST_REPLICAS, reason);

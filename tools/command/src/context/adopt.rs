@@ -9,6 +9,7 @@
 use std::path::PathBuf;
 
 use thalweg_operations::failure::Failure;
+use thalweg_operations::values::shell_word;
 
 use super::file::{Context, Contexts};
 use super::owners::{FolderOwner, Owners};
@@ -125,6 +126,7 @@ fn store(mut contexts: Contexts, name: &str, may_be_default: bool) -> Result<Str
     Ok(if contexts.current.as_deref() == Some(name) {
         format!("{name}, in use: commands log in as admin")
     } else {
-        format!("{name}, not in use: commands log in as admin after `thalweg context use {name}`")
+        let word = shell_word(name);
+        format!("{name}, not in use: commands log in as admin after `thalweg context use {word}`")
     })
 }

@@ -122,7 +122,7 @@ fn introduce(console: &mut Console, brokers: &[ChildBroker; 3]) -> Result<(), Fa
     detail(console, "queue", "see why jobs of `notifications` have become dead letters")?;
     detail(console, "schema", "read the Avro records of `strong-earthquakes` as JSON")?;
     detail(console, "tiering", "see `earthquake-history` move from the disks to a store")?;
-    detail(console, "failure", &format!("`kill -9 {}` ends broker 3", last.pid))?;
+    detail(console, "failure", &format!("`kill -9 {process}` ends broker 3", process = last.pid))?;
     detail(console, "commands", &format!("export THALWEG_BROKER={}", first.address))?;
     console.line("\n  Ctrl-C ends the demo and deletes its data.")?;
     Ok(console.flush()?)

@@ -219,7 +219,8 @@ impl GroupCopy {
             let others =
                 if pass.failures.is_empty() { String::new() } else { format!(" and {others}") };
             return Err(Failure::failed(format!(
-                "the offsets of group {group}{others} are not copied: {cause}; --exclude-group goes on without a group"
+                "the offsets of group {group}{others} are not copied: {cause}; --exclude-group goes on without a group",
+                group = values::printable(&group)
             )));
         }
         CopierFigures::stamp(&context.figures.group_round_at);

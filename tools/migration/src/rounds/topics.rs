@@ -287,8 +287,9 @@ impl Visit<'_> {
                     || !matches!(TargetTopicRole::of(&topic), TargetTopicRole::Mirror(_))
                 {
                     context.notes.warn(&format!(
-                        "topic {name} was promoted or replaced while it got the source's \
-                         settings; check them with `thalweg topic describe {name}`"
+                        "topic {topic} was promoted or replaced while it got the source's \
+                         settings; check them with `thalweg topic describe {topic}`",
+                        topic = topic_name.as_str()
                     ));
                     return Ok(Visited::Described(topic.into()));
                 }

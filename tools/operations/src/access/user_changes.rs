@@ -13,6 +13,7 @@ use super::alter::{additions, alter, removals, unconfirmed};
 use super::names::token_group;
 use super::roles::{Roles, blocking, is_blocked, is_own_prefix};
 use crate::remedy::NO_ROLE;
+use crate::values::shell_word;
 use crate::{Failure, FailureKind, Warned};
 
 type Changed = Result<Warned<Vec<Acl>>, Failure>;
@@ -252,11 +253,12 @@ pub fn remove_user<'a>(admin: &'a Admin, user: &'a str) -> BoxFuture<'a, Changed
 
 /// The warning about the denials among the ACLs of a user, if there are any.
 fn lasting_denials(user: &str, has: &[Acl]) -> Option<String> {
+    let word = shell_word(user);
     if is_blocked(user, has) {
-        return Some(format!("user {user} stays blocked until `thalweg user unblock {user}`"));
+        return Some(format!("user {word} stays blocked until `thalweg user unblock {word}`"));
     }
     let has_denials = has.iter().any(|acl| acl.permission == Permission::Deny);
     has_denials.then(|| {
-        format!("the denials of user {user} stay in force; `thalweg acl list {user}` shows them")
+        format!("the denials of user {word} stay in force; `thalweg acl list {word}` shows them")
     })
 }

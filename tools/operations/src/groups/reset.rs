@@ -84,7 +84,7 @@ impl ResetPlan {
         if self.members.is_empty() {
             return Ok(());
         }
-        let group = &self.group;
+        let group = printable(&self.group);
         let members = show::listed(&self.members);
         let left_ms = |it: &DescribedMember| {
             u64::from(it.session_timeout_ms).saturating_sub(it.heartbeat_age_ms)

@@ -80,7 +80,7 @@ pub fn listed(members: &[DescribedMember]) -> String {
         let name = member.instance.as_deref().unwrap_or_else(|| short(&member.member));
         format!("{name} ({} from {})", member.client_name, member.host)
     });
-    let text = each.collect::<Vec<_>>().join(", ");
+    let text = values::printable(&each.collect::<Vec<_>>().join(", "));
     if more > 0 { format!("{text} and {more} more") } else { text }
 }
 

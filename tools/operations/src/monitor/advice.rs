@@ -199,7 +199,7 @@ fn skipping(group: &MonitoredGroup, followed: &Followed) -> Option<String> {
     let Followed { topic, partition, .. } = followed;
     let from = followed.committed.filter(|_| group.queue.is_none() && !topic.is_empty())?;
     let until = followed.high_watermark?.min(from.saturating_add(NEXT_RECORDS_MAX));
-    let name = values::shell_word(&values::printable(&group.group));
+    let name = values::shell_word(&group.group);
     Some(format!(
         " `thalweg consume {topic} --partition {partition} --from {from} --until {until} --format json` shows the \
          next records. To skip a record and all before it, stop the members, and run \

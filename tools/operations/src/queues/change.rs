@@ -111,8 +111,9 @@ pub fn create<'a>(
         };
         if is_queue && !is_auto_created(admin, group).await {
             if !*if_not_exists {
+                let queue = values::shell_word(group);
                 let text = format!(
-                    "queue {group} exists already; `thalweg queue alter {group}` changes it"
+                    "queue {queue} exists already; `thalweg queue alter {queue}` changes it"
                 );
                 return Err(Failure::new(FailureKind::Conflict, text));
             }
@@ -250,15 +251,15 @@ fn kept_setting_warning(group: &str, key: &str, value: &str) -> String {
     }
     format!(
         "warning: {kept}, so the readers of that topic can see failed jobs; \
-         `thalweg queue alter {} --dead-letter-topic TOPIC` chooses another topic",
-        values::shell_word(group)
+         `thalweg queue alter {queue} --dead-letter-topic TOPIC` chooses another topic",
+        queue = values::shell_word(group)
     )
 }
 
 fn kept_offsets_warning(group: &str, topic: &str) -> String {
     format!(
-        "warning: the start does not apply where the queue has offsets in topic {topic}; `thalweg group reset {}` moves them",
-        values::shell_word(group)
+        "warning: the start does not apply where the queue has offsets in topic {topic}; `thalweg group reset {queue}` moves them",
+        queue = values::shell_word(group)
     )
 }
 

@@ -112,8 +112,8 @@ pub fn retry<'a>(
         let mut changed = change(client, &sources, choice, &Action::Retry).await?;
         if sources.is_paused {
             changed.notes.push(format!(
-                "the queue is paused, so no job runs until `thalweg queue resume {}`",
-                values::shell_word(group)
+                "the queue is paused, so no job runs until `thalweg queue resume {queue}`",
+                queue = values::shell_word(group)
             ));
         }
         Ok(changed)
@@ -279,7 +279,8 @@ impl Action {
     }
 
     fn explain(&self, group: &str, job: JobPosition, outcome: JobOutcome) -> ChangedJob {
-        let command = |verb| format!("`thalweg queue {verb} {}`", values::shell_word(group));
+        let queue = values::shell_word(group);
+        let command = |verb| format!("`thalweg queue {verb} {queue}`");
         let (name, fulfilled, text): (_, _, String) = match (outcome, self) {
             (JobOutcome::Changed, Self::Retry) => ("changed", true, "is ready now".into()),
             (JobOutcome::Changed, Self::Skip { letter_topic: Some(topic), .. }) => {

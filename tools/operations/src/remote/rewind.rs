@@ -221,7 +221,7 @@ fn failed_move(group: &str, starts: &Offsets, failure: Failure) -> Finding {
 
 /// A finding whose remedy resets the group to `starts`.
 fn about_group(code: &'static Code, group: &str, starts: &Offsets) -> Finding {
-    let group = values::printable(&values::shell_word(group));
+    let group = values::shell_word(group);
     let resets = values::names(starts.iter().map(|((topic, index), start)| {
         format!(
             "`thalweg group reset {group} --topic {topic}:{index} --to-offset {start} --execute`"

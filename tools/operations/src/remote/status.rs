@@ -188,8 +188,9 @@ impl StoreStatus {
         let unknown = topic.partitions.len().saturating_sub(led.len());
         if unknown > 0 {
             self.problems.push(format!(
-                "no leader has answered for {} of topic {name}; see `thalweg topic describe {name}`",
+                "no leader has answered for {} of topic {name}; see `thalweg topic describe {topic}`",
                 values::count(unknown, "partition"),
+                topic = name,
             ));
         }
         if is_on(topic, "remote.log.copy.disable") {

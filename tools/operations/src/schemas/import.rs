@@ -30,7 +30,7 @@ use super::comparison::{is_descriptor, other_part, targets};
 use super::listing::{VersionsByName, highest_id};
 use super::modes::TargetModes;
 use super::snapshot::{Config, LEVEL, Snapshot};
-use crate::values::count;
+use crate::values::{count, shell_word};
 use crate::{Failure, FailureKind};
 
 /// `NONE` is Apicurio's default, so its users may not have chosen it.
@@ -386,9 +386,10 @@ fn surplus_warnings(source: &Snapshot, target: &Snapshot) -> Vec<String> {
             continue;
         }
         if subjects.contains(name.subject.as_str()) {
+            let version = shell_word(&name.to_string());
             warnings.push(format!(
-                "{name} exists only here, so the latest versions may differ; if the source has \
-                 withdrawn it, run `thalweg schema delete {name}`"
+                "{version} exists only here, so the latest versions may differ; if the source has \
+                 withdrawn it, run `thalweg schema delete {version}`"
             ));
         } else {
             own.insert(name.subject.as_str());

@@ -75,15 +75,15 @@ pub fn has_protection(topic: &DescribedTopic) -> bool {
 /// needless question and a partial deletion, so it skips topics that the broker refuses to
 /// describe.
 pub async fn refuse_protected(admin: &Admin, names: &[String]) -> Result<(), Failure> {
-    for name in names {
-        let topic = match admin.describe_topic_metadata(name).await {
+    for topic in names {
+        let described = match admin.describe_topic_metadata(topic).await {
             Err(error @ AdminError::Unreachable { .. }) => return Err(error.into()),
             described => described,
         };
-        if topic.is_ok_and(|topic| has_protection(&topic)) {
+        if described.is_ok_and(|described| has_protection(&described)) {
             let text = format!(
-                "topic {name} is protected, so nothing was deleted: first lift the protection with \
-                 `thalweg topic alter {name} --config deletion.protection=false`"
+                "topic {topic} is protected, so nothing was deleted: first lift the protection with \
+                 `thalweg topic alter {topic} --config deletion.protection=false`"
             );
             return Err(Failure::new(FailureKind::Refused(ErrorCode::TopicProtected), text));
         }

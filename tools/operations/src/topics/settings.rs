@@ -71,13 +71,13 @@ pub fn insync_replicas_min(topic: &DescribedTopic) -> usize {
 
 /// A warning if `min.insync.replicas` asks for more copies than the topic can have.
 pub(super) fn minimum_warning(topic: &DescribedTopic) -> Option<String> {
-    let name = &topic.name;
     let minimum = configured_minimum(topic);
     let replicas = topic.replication_factor();
     (minimum > replicas).then(|| {
         format!(
-            "warning: {MINIMUM}={minimum} counts as {replicas}, the number of replicas of topic {name}; \
-             `thalweg topic alter {name} --replication-factor {minimum}` adds more"
+            "warning: {MINIMUM}={minimum} counts as {replicas}, the number of replicas of topic {topic}; \
+             `thalweg topic alter {topic} --replication-factor {minimum}` adds more",
+            topic = topic.name
         )
     })
 }
@@ -85,13 +85,13 @@ pub(super) fn minimum_warning(topic: &DescribedTopic) -> Option<String> {
 /// A warning if the topic, as it is described before a change, would need all of its `replicas`
 /// afterwards. Its minimum does not fall by itself, because that would weaken acknowledgements.
 pub(super) fn no_spare_warning(topic: &DescribedTopic, replicas: usize) -> Option<String> {
-    let name = &topic.name;
     let is_lowered = (2..topic.replication_factor()).contains(&replicas);
     (is_lowered && configured_minimum(topic) >= replicas).then(|| {
         format!(
-            "warning: with {replicas} replicas, {MINIMUM} asks for all of them, so writes to topic {name} with acks=all stop \
-             while one of its brokers is down; `thalweg topic alter {name} --config {MINIMUM}={}` leaves one to spare",
-            replicas - 1
+            "warning: with {replicas} replicas, {MINIMUM} asks for all of them, so writes to topic {topic} with acks=all stop \
+             while one of its brokers is down; `thalweg topic alter {topic} --config {MINIMUM}={minimum}` leaves one to spare",
+            topic = topic.name,
+            minimum = replicas - 1
         )
     })
 }

@@ -376,8 +376,9 @@ async fn note_fixed_factors(
         {
             console.note(&format!(
                 "note: topic {name} has the fixed replication factor {} now; if its factor was automatic, \
-                 `thalweg topic alter {name} --replication-factor auto` restores that",
-                factor.replicas
+                 `thalweg topic alter {topic} --replication-factor auto` restores that",
+                factor.replicas,
+                topic = name
             ));
         }
     }

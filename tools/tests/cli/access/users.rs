@@ -115,6 +115,23 @@ fn missing_right_is_not_taken_for_a_silent_broker() {
 }
 
 #[test]
+fn shell_reads_the_name_in_a_hint_as_one_word() {
+    let secured = Secured::start();
+    secured.run("topic create mail").good();
+    for name in ["mail; echo second", "it's $(echo second)", "a\n`echo second`'\\"] {
+        let create =
+            || run(secured.command("queue create --no-dead-letters --topic mail").arg(name), b"");
+        create().good();
+        let refusal = create().stderr;
+        let (_, hint) = refusal.split_once("`thalweg queue alter ").expect(&refusal);
+        let (word, _) = hint.split_once('`').expect(&refusal);
+        let script = format!("printf '[%s]' {word}");
+        let read = run(std::process::Command::new("bash").args(["-c", &script]), b"").good();
+        assert_eq!(read.stdout, format!("[{name}]"));
+    }
+}
+
+#[test]
 fn names_of_clients_do_not_command_the_terminal() {
     let secured = Secured::start();
     secured.run("topic create orders").good();
@@ -124,12 +141,15 @@ fn names_of_clients_do_not_command_the_terminal() {
     let missing = run_with_group("group describe");
     let consumed = run_with_group("consume orders --from beginning --group").good();
     let described = run_with_group("group describe").good();
+    let unconfirmed = run_with_group("group delete");
     let listed = secured.run("group list").good();
     let as_json = secured.run("group list --output json").good();
+    let deleted = run_with_group("group delete --yes").good();
+    let gone = run_with_group("group delete --yes");
     assert!(listed.stdout.contains(r"a\u{1b}[2J\u{9b}\u{202e}\nforged"), "{listed:?}");
     assert!(as_json.json().to_string().contains("\u{9b}\u{202e}"), "{as_json:?}");
-    for ran in [missing, consumed, described, listed, as_json] {
-        assert!(!ran.stdout.contains("\nforged"), "{ran:?}");
+    for ran in [missing, consumed, described, unconfirmed, listed, as_json, deleted, gone] {
+        assert!(!format!("{}{}", ran.stdout, ran.stderr).contains("\nforged"), "{ran:?}");
         assert!(
             !format!("{}{}", ran.stdout, ran.stderr).contains(['\u{1b}', '\u{9b}', '\u{202e}']),
             "{ran:?}"

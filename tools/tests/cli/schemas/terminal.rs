@@ -94,3 +94,24 @@ fn indented_json_for_a_schema_gets_the_hint_about_jq() {
         site.run_with("produce orders --value-schema orders-value", input).failed(1, &["jq -c"]);
     }
 }
+
+#[test]
+fn records_do_not_command_the_terminal() {
+    const VALUE: &str = "\u{1b}[2J\u{9b}2J\rpaid";
+    let site = Site::start();
+    site.run("topic create plain -p 1").good();
+    let record = json!({"key": VALUE, "value": VALUE, "headers": [[VALUE, VALUE]]});
+    site.run_with("produce plain --format json", &record.to_string()).good();
+    for (line, escape) in [
+        ("consume plain", r"\u{1b}[2J\u{9b}2J\rpaid"),
+        ("consume plain --group billing", r"\u{1b}[2J\u{9b}2J\rpaid"),
+        ("consume plain --format '%k %h'", r"\u{1b}[2J\u{9b}2J\rpaid"),
+        ("consume plain --format csv", r"\u{1b}[2J\u{9b}2J"),
+        ("consume plain --format json", r"\u001b[2J\u009b2J\rpaid"),
+        ("find plain --contains paid --format %v", r"\u{1b}[2J\u{9b}2J\rpaid"),
+    ] {
+        let shown = on_terminal(&site, line);
+        assert!(shown.contains(escape), "{line}: {shown}");
+    }
+    assert_eq!(site.run("consume plain").good().stdout, format!("{VALUE}\n"));
+}

@@ -94,8 +94,8 @@ impl Folders {
                 next_good = %missing.next_good,
                 "segment files are missing, and no deletion explains that; their records are copied from another replica. \
                  If none has them, stop the broker and restore the files, or give the records up with \
-                 `thalweg topic delete-records --before {}`",
-                missing.next_good,
+                 `thalweg topic delete-records --before {offset}`",
+                offset = missing.next_good,
             );
         }
         if report.truncated_bytes > 0
@@ -151,8 +151,8 @@ impl Assignment {
         }
         format!(
             "{reason} (this replica is copied again from another broker after `heal_after_ms`, or at once by \
-             `thalweg cluster rebuild {}`)",
-            self.options.broker
+             `thalweg cluster rebuild {broker}`)",
+            broker = self.options.broker
         )
     }
 }

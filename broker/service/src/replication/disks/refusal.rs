@@ -1,6 +1,7 @@
 //! The reasons for which a broker refuses a move between its disks, or the drain of a disk.
 
 use thalweg_cluster::Refusal;
+use thalweg_protocol::text::shell_word;
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -20,8 +21,9 @@ pub enum DiskMoveRefusal {
     #[error("{0}")]
     Unusable(String),
     #[error(
-        "{path} is being drained; end that first with `thalweg cluster drain-disk {broker} {path} \
-         --cancel`"
+        "{path} is being drained; end that first with `thalweg cluster drain-disk {broker} {folder} \
+         --cancel`",
+        folder = shell_word(.path)
     )]
     Draining { broker: BrokerId, path: String },
     #[error("{path} has {free} free, and the replicas ordered there need {needed}")]

@@ -99,10 +99,10 @@ impl StrandedLetters {
 fn republish_commands(ledger: &Ledger, letters: &ByJob, topic: &str) -> Vec<String> {
     let command = |chunk: &[String]| {
         format!(
-            "thalweg republish {} {} --to {} --as-jobs",
-            shell_word(&ledger.letter_topic),
-            chunk.join(" "),
-            shell_word(topic)
+            "thalweg republish {source} {positions} --to {target} --as-jobs",
+            source = shell_word(&ledger.letter_topic),
+            positions = chunk.join(" "),
+            target = shell_word(topic)
         )
     };
     let letters: Vec<_> = positions(letters).collect();

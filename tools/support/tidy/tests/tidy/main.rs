@@ -11,6 +11,7 @@ mod cycles;
 mod defects;
 mod density;
 mod feature_pairs;
+mod hints;
 mod ignored_tests;
 mod imports;
 mod manifests;
@@ -150,6 +151,11 @@ fn comments_are_no_wider_than_the_code() {
 #[test]
 fn each_value_has_a_statement_of_its_own() {
     demand_none(&density::packed_statements(&source::all()));
+}
+
+#[test]
+fn commands_in_messages_quote_their_names() {
+    demand_none(&hints::unquoted(&source::all()));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::path::Path;
 const ORDER: &[(&str, &str)] = &[
     ("protocol", ""),
     ("protocol/sasl", "protocol"),
-    ("protocol/tls", ""),
+    ("protocol/tls", "protocol"),
     ("protocol/download", "tls"),
     ("protocol/schema-formats", ""),
     ("protocol/verdicts", ""),
