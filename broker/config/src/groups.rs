@@ -53,7 +53,7 @@ settings! {
         metadata_bytes_max: u32 = 4_096, Allowed::Count(0, 32_768);
         /// How long the offsets of a group are kept after its last member has left, or after its
         /// members have stopped reading their topic. With "never", offsets last as long as their
-        /// topic, or for seven days after the members have turned to other topics.
+        /// topic.
         offsets_retention_ms: Option<Millis> = None,
             Allowed::Time(Millis::new(1), Millis::hours(24 * 365 * 100));
         /// Retention times of single groups, each GROUP=TIME. A name that ends in * means all

@@ -1,8 +1,8 @@
 //! Finds the former topics of each group, and stores when the group has left them.
 //!
-//! Such topics are no part of its lag, and their offsets expire although the group has members. The
-//! *departure*, which is the time at which the group left a topic, is stored, so that a load does
-//! not restart the retention.
+//! Such topics are no part of its lag, and a retention that is set ends their offsets although the
+//! group has members. The *departure*, which is the time at which the group left a topic, is
+//! stored, so that a load does not restart the retention.
 //!
 //! ```text
 //! read   -> former: the members read other topics, and no member reads this topic

@@ -333,23 +333,20 @@ pub(crate) fn delete_offsets(
     Ok(each)
 }
 
-/// Deletes the offsets that nobody has used for longer than their retention time: those of former
-/// topics, and those of groups without members if a setting limits them. Nobody can use the offsets
-/// of a topic in the trash, so they stay. Returns the groups that have lost offsets.
+/// Deletes the offsets that nobody has used for longer than a setting allows: those of former
+/// topics, and those of groups without members. Nobody can use the offsets of a topic in the trash,
+/// so they stay. Returns the groups that have lost offsets.
 pub(crate) fn expire_offsets(groups: &mut Groups, context: &GroupContext<'_>) -> BTreeSet<Name> {
     let mut expired = Vec::new();
     for (name, group) in groups.table.iter().filter(|(_, group)| !group.is_queue()) {
-        let Some(kept_since) = groups.options.former_topics_kept_since(name, context) else {
-            break;
-        };
+        let Some(retention) = groups.options.retention_of(name) else { continue };
+        let Some(kept_since) = context.expiry_time_before(retention) else { break };
         let is_old = |time: TimestampMs| time < kept_since;
         let mut has_pending = groups.pending_offsets.count(name) > 0;
         if planted(Defect::ExpireWithPendingOffsets) {
             has_pending = false;
         }
-        let is_abandoned = groups.options.retention_of(name).is_some()
-            && !has_pending
-            && group.empty_since(context.wall).is_some_and(is_old);
+        let is_abandoned = !has_pending && group.empty_since(context.wall).is_some_and(is_old);
         if !is_abandoned && group.departures.is_empty() {
             continue;
         }

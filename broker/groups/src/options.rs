@@ -13,9 +13,6 @@ use thalweg_units::Millis;
 use crate::shares::OtherShards;
 use crate::starts::ClientConnection;
 
-/// The retention time of offsets in former topics, unless a setting names another.
-const FORMER_TOPICS_RETENTION: Duration = Duration::from_hours(7 * 24);
-
 /// Limits and defaults for groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupOptions {
@@ -90,16 +87,6 @@ impl GroupOptions {
         };
         let own = self.offsets_retention_overrides.iter().find(fits);
         own.map(|(_, time)| *time).or(self.offsets_retention)
-    }
-
-    /// The time before which `group` must have left a topic to lose its offsets there; `None` while
-    /// expiry pauses.
-    pub(crate) fn former_topics_kept_since(
-        &self,
-        group: &str,
-        context: &GroupContext<'_>,
-    ) -> Option<TimestampMs> {
-        context.expiry_time_before(self.retention_of(group).unwrap_or(FORMER_TOPICS_RETENTION))
     }
 }
 

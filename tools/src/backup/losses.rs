@@ -24,8 +24,8 @@ use super::manifest::{
 use super::segment::{headers, read_segment};
 use super::verdict::PartitionName;
 
-/// Offsets that are unused for this time may expire: in a topic that their group has left, at
-/// `groups.groups_max`, or by a setting, which a backup's user need not be able to read.
+/// Offsets that are unused for this time may expire: at `groups.groups_max`, or by a setting,
+/// which a backup's user need not be able to read.
 const OFFSETS_RETENTION_MS: i64 = 7 * 24 * 60 * 60 * 1000;
 
 /// The loss of records that are due by their timestamps, but were copied too recently for a proof.

@@ -236,13 +236,13 @@ impl Month {
         self.violations.await_none("the history", || self.traffic.anomalies());
     }
 
-    /// The offsets of a topic expire seven days after the group has left it.
+    /// The offsets of a topic stay after the group has left it.
     fn check_former_offsets(&mut self) {
         let Some(nights) = self.jobs_left.map(|day| self.day() - day) else { return };
         self.violations.await_none("the former offsets", || {
-            match (nights, self.traffic.committed(GROUP, JOBS)) {
-                (..=9, Ok(1..)) | (8.., Ok(0)) => Vec::new(),
-                (_, sum) => {
+            match self.traffic.committed(GROUP, JOBS) {
+                Ok(1..) => Vec::new(),
+                sum => {
                     vec![format!("{nights} nights after the change, the offsets are {sum:?}")]
                 }
             }

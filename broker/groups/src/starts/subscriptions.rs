@@ -25,6 +25,10 @@ use crate::state::Groups;
 /// metadata every five or ten minutes.
 const NOTICE_DELAY_MAX: Duration = Duration::from_mins(15);
 
+/// How long a group remembers that it has left a name which never had a topic. No deletion would
+/// end such a subscription.
+const MISSING_TOPIC_RETENTION: Duration = Duration::from_hours(7 * 24);
+
 /// Makes the stored subscriptions and starts of a group match its members and offsets.
 pub(crate) fn follow_subscriptions(groups: &mut Groups, context: &GroupContext<'_>, name: &Name) {
     let Some(group) = groups.table.get(name).filter(|_| context.has_safe_defaults) else { return };
@@ -35,7 +39,7 @@ pub(crate) fn follow_subscriptions(groups: &mut Groups, context: &GroupContext<'
     let with_offsets: BTreeSet<TopicId> = group.offsets.keys().map(|it| it.topic).collect();
     let mut subscriptions = group.subscriptions.clone();
     add_new_names(&mut subscriptions, group, &subscribed, &with_offsets, context);
-    let kept_since = groups.options.former_topics_kept_since(name, context);
+    let retention = groups.options.retention_of(name);
     for (topic_name, subscription) in subscriptions {
         let Some(group) = groups.table.get(name) else { return };
         let is_subscribed = subscribed.contains(&*topic_name);
@@ -43,6 +47,8 @@ pub(crate) fn follow_subscriptions(groups: &mut Groups, context: &GroupContext<'
         // Members that read nothing prove no change.
         let since_now = (!subscribed.is_empty()).then(|| subscription.left.unwrap_or(context.wall));
         let left = departure.or(since_now).filter(|_| !is_subscribed);
+        let of_missing = (subscription.topic == TopicId::NONE).then_some(MISSING_TOPIC_RETENTION);
+        let kept_since = retention.or(of_missing).and_then(|time| context.expiry_time_before(time));
         let has_expired = left.zip(kept_since).is_some_and(|(left, kept_since)| left < kept_since);
         let has_ended = has_expired || left.is_some() && is_purged(subscription.topic, context);
         if has_ended && !with_offsets.contains(&subscription.topic) {

@@ -316,8 +316,8 @@ pub(super) fn remarks(group: &MonitoredGroup, status: Status) -> Vec<String> {
     }
     if !group.former_topics.is_empty() {
         remarks.push(format!(
-            "The lag leaves out {}, which the group no longer reads. These offsets expire, or \
-             `thalweg group delete-offsets` deletes them now.",
+            "The lag leaves out {}, which the group no longer reads. \
+             `thalweg group delete-offsets` deletes these offsets.",
             values::names(group.former_topics.iter().cloned())
         ));
     }

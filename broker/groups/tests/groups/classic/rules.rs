@@ -867,7 +867,11 @@ fn only_offsets_of_former_topics_expire_with_members() {
         }),
     ];
     for (name, is_kept, change) in cases {
-        let mut tester = Tester::new();
+        let mut tester = Tester::with(GroupOptions {
+            initial_delay: Duration::ZERO,
+            offsets_retention: Some(Duration::from_hours(7 * 24)),
+            ..GroupOptions::default()
+        });
         tester.world.create("other", 1);
         tester.commit("", -1, 5).unwrap();
         let protocols = vec![protocol("range", &["other"])];

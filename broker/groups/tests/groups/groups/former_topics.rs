@@ -1,4 +1,5 @@
-//! Topics that a group has left are no part of its lag, and their offsets expire.
+//! Topics that a group has left are no part of its lag, and only a set retention ends their
+//! offsets.
 
 use thalweg_groups::{GroupContext, Heartbeat, Request, ShardRecord};
 use thalweg_protocol::{Offset, TopicId};
@@ -10,8 +11,7 @@ use super::world::topic_partition;
 const DAY_MS: u64 = 24 * 3_600_000;
 
 /// A group with old offsets in the topics `old` and `new`, and without members.
-fn with_offsets() -> (Tester, [TopicId; 2]) {
-    let mut tester = Tester::new();
+fn with_offsets(mut tester: Tester) -> (Tester, [TopicId; 2]) {
     let topics = ["old", "new"].map(|name| tester.topic(name, 1));
     for topic in topics {
         tester.commit("", -1, topic_partition(topic, 0), 5).unwrap();
@@ -21,8 +21,8 @@ fn with_offsets() -> (Tester, [TopicId; 2]) {
 }
 
 /// The same group, which has just left `old`. Its member `b` reads `new`.
-fn after_departure() -> (Tester, [TopicId; 2]) {
-    let (mut tester, topics) = with_offsets();
+fn after_departure(tester: Tester) -> (Tester, [TopicId; 2]) {
+    let (mut tester, topics) = with_offsets(tester);
     tester.beat(join("a", &["old"])).unwrap();
     tester.beat(join("b", &["new"])).unwrap();
     assert_eq!(in_metrics(&tester), topics);
@@ -48,8 +48,15 @@ fn has_departure(records: &[ShardRecord]) -> bool {
 }
 
 #[test]
+fn offsets_stay_without_a_set_retention() {
+    let (mut tester, [old, new]) = after_departure(Tester::new());
+    assert!(is_kept_after(&mut tester, 400, old));
+    assert_eq!(in_metrics(&tester), [new]);
+}
+
+#[test]
 fn retention_counts_from_the_departure_across_loads() {
-    let (mut tester, [old, new]) = after_departure();
+    let (mut tester, [old, new]) = after_departure(Tester::with_retention());
     assert_eq!(tester.describe().unwrap().former_topics, [old]);
     for _ in 0..7 {
         assert_eq!(in_metrics(&tester), [new]);
@@ -70,7 +77,7 @@ fn retention_counts_from_the_departure_across_loads() {
 
 #[test]
 fn short_return_restarts_the_retention() {
-    let (mut tester, [old, _]) = after_departure();
+    let (mut tester, [old, _]) = after_departure(Tester::with_retention());
     tester.now += 6 * DAY_MS;
     tester.beat(Heartbeat { pattern: Some("ol[d]".to_owned()), ..join("c", &[]) }).unwrap();
     tester.beat(heartbeat("c", -1)).unwrap();
@@ -80,7 +87,7 @@ fn short_return_restarts_the_retention() {
 
 #[test]
 fn stopped_group_returns_to_a_topic_only_by_a_commit() {
-    let (mut tester, [old, new]) = after_departure();
+    let (mut tester, [old, new]) = after_departure(Tester::new());
     tester.beat(heartbeat("b", -1)).unwrap();
     tester.reload();
     assert_eq!(in_metrics(&tester), [new]);
@@ -90,7 +97,7 @@ fn stopped_group_returns_to_a_topic_only_by_a_commit() {
 
 #[test]
 fn member_with_a_wrong_topic_leaves_no_trace() {
-    let (mut tester, topics) = with_offsets();
+    let (mut tester, topics) = with_offsets(Tester::new());
     tester.beat(join("a", &["missing"])).unwrap();
     assert_eq!(in_metrics(&tester), topics);
     tester.topic("missing", 1);
@@ -102,7 +109,7 @@ fn member_with_a_wrong_topic_leaves_no_trace() {
 
 #[test]
 fn replacement_of_a_former_topic_is_not_read() {
-    let (mut tester, [_, new]) = after_departure();
+    let (mut tester, [_, new]) = after_departure(Tester::new());
     tester.beat(heartbeat("b", -1)).unwrap();
     tester.world.delete("old");
     tester.topic("old", 1);
@@ -112,7 +119,7 @@ fn replacement_of_a_former_topic_is_not_read() {
 
 #[test]
 fn deleted_group_leaves_no_departure() {
-    let (mut tester, _) = after_departure();
+    let (mut tester, _) = after_departure(Tester::new());
     tester.beat(heartbeat("b", -1)).unwrap();
     tester.ask(Request::Delete("g".to_owned())).unwrap();
     assert_eq!(tester.log.load(&tester.options, true).stored(), []);
@@ -120,7 +127,7 @@ fn deleted_group_leaves_no_departure() {
 
 #[test]
 fn departure_is_stored_only_after_the_upgrade() {
-    let (mut tester, [old, new]) = with_offsets();
+    let (mut tester, [old, new]) = with_offsets(Tester::with_retention());
     let round = with_context(&tester.world, tester.now, |context| {
         let requests = vec![Request::Heartbeat(join("b", &["new"]))];
         tester.state.round(requests, &GroupContext { has_maintenance: false, ..*context })
@@ -133,7 +140,7 @@ fn departure_is_stored_only_after_the_upgrade() {
 
 #[test]
 fn members_and_commits_count_as_use() {
-    let (mut tester, [_, new]) = after_departure();
+    let (mut tester, [_, new]) = after_departure(Tester::new());
     let unused_after_a_day = |tester: &mut Tester| {
         tester.now += DAY_MS;
         tester.describe().unwrap().unused_ms

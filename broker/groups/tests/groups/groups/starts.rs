@@ -523,19 +523,17 @@ fn deleted_offsets_take_the_starts_along() {
 }
 
 #[test]
-fn starts_end_a_week_after_the_group_has_left_their_topic() {
-    for (days, expected) in [(6, [0, 0]), (8, [NONE, NONE])] {
-        let mut reader = Reader::new(true);
-        reader.create(&[0, 0]);
-        reader.start();
-        reader.commit(0, 0);
-        reader.tester.world.create("u", 1);
-        reader.join("u");
-        reader.produce(100);
-        reader.pass_days(days);
-        reader.join("t");
-        assert_eq!(reader.offsets()[..2], expected, "after {days} days");
-    }
+fn starts_stay_after_the_group_has_left_their_topic() {
+    let mut reader = Reader::new(true);
+    reader.create(&[0, 0]);
+    reader.start();
+    reader.commit(0, 0);
+    reader.tester.world.create("u", 1);
+    reader.join("u");
+    reader.produce(100);
+    reader.pass_days(30);
+    reader.join("t");
+    assert_eq!(reader.offsets()[..2], [0, 0]);
 }
 
 #[test]
