@@ -2,14 +2,17 @@
 //!
 //! The check of Avro's Rust library is unfit: it ignores the aliases of named types, and takes two
 //! uses of a name for compatible without comparing their definitions. `scripts/schema-oracles`
-//! compares this check with that of the Java library. Both ignore logical types.
+//! compares this check with that of the Java library. That library ignores logical types, whereas
+//! this check refuses another scale or unit: a reader would take the same number for another value.
 
 use std::collections::{HashMap, HashSet};
 
 use super::layout::{
     AvroField, AvroLayout, AvroRecord, Enum, Name, Type, TypeId, qualify, split_name,
 };
+use super::logical::Logical;
 use super::writer::AvroWriter;
+use crate::cells::TimeUnit;
 use crate::error::{PathSegment, list, short};
 use crate::finding::Incompatibility;
 use crate::walk::Walk;
@@ -55,9 +58,47 @@ impl<'a> Comparison<'a> {
             }
             (Type::Enum(reader), Type::Enum(writer)) => self.symbols(reader, writer),
             (Type::Record(reader), Type::Record(writer)) => self.record(reader, writer),
-            _ => {}
+            (Type::Bytes(reader), Type::Bytes(writer)) => self.scales(*reader, *writer),
+            (Type::Fixed(reader), Type::Fixed(writer)) => {
+                self.scales(reader.logical, writer.logical);
+            }
+            _ => self.units(reader_id, writer_id),
         }
         self.walk.leave();
+    }
+
+    fn scales(&mut self, reader: Logical, writer: Logical) {
+        let describe = |logical| match logical {
+            Logical::Decimal { scale, .. } => Some(format!("a decimal with the scale {scale}")),
+            Logical::BigDecimal => Some("a big-decimal".to_owned()),
+            _ => None,
+        };
+        if let (Some(reader), Some(writer)) = (describe(reader), describe(writer))
+            && reader != writer
+        {
+            self.refuse_other_values(&reader, &writer);
+        }
+    }
+
+    fn units(&mut self, reader_id: TypeId, writer_id: TypeId) {
+        // A time keeps its digits if it gains or loses its zone.
+        let without_zone = |unit| match unit {
+            TimeUnit::SinceEpoch { nanos } => TimeUnit::Local { nanos },
+            unit => unit,
+        };
+        if let Some(reader) = self.reader.times.get(&reader_id)
+            && let Some(writer) = self.writer.times.get(&writer_id)
+            && without_zone(reader.unit) != without_zone(writer.unit)
+        {
+            self.refuse_other_values(reader.name, writer.name);
+        }
+    }
+
+    fn refuse_other_values(&mut self, reader: &str, writer: &str) {
+        self.walk.refuse(format!(
+            "the reader has {reader}, but the writer {writer}, so it would read other values; add \
+             a field with a new name instead"
+        ));
     }
 
     fn within(&mut self, segment: PathSegment<'a>, compare: impl FnOnce(&mut Self)) {

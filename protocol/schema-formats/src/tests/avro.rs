@@ -95,6 +95,31 @@ fn types_resolve_as_in_the_specification() {
 }
 
 #[test]
+fn other_scale_or_unit_is_incompatible() {
+    let decimal = |precision: u8, scale: u8| {
+        format!(
+            r#"{{"type":"bytes","logicalType":"decimal","precision":{precision},"scale":{scale}}}"#
+        )
+    };
+    let fixed = |scale| decimal(4, scale).replace(r#""bytes""#, r#""fixed","name":"F","size":4"#);
+    let time = |kind: &str, name: &str| format!(r#"{{"type":"{kind}","logicalType":"{name}"}}"#);
+    let millis = time("long", "timestamp-millis");
+    for (reader, writer, finding) in [
+        (decimal(9, 4), decimal(9, 2), "the scale 4, but the writer a decimal with the scale 2"),
+        (format!(r#"["null",{}]"#, decimal(9, 4)), decimal(9, 2), "other values"),
+        (fixed(1), fixed(2), "other values"),
+        (decimal(12, 2), decimal(9, 2), ""),
+        (decimal(9, 2), r#""bytes""#.to_owned(), ""),
+        (time("long", "timestamp-micros"), millis.clone(), "but the writer timestamp-millis"),
+        (millis.clone(), time("int", "date"), "other values"),
+        (time("long", "local-timestamp-millis"), millis.clone(), ""),
+        (millis, r#""long""#.to_owned(), ""),
+    ] {
+        assert_check(Avro, &reader, &writer, finding);
+    }
+}
+
+#[test]
 fn fields_resolve_by_name_alias_and_default() {
     let writer = record(r#"{"name":"a","type":"int"},{"name":"b","type":["null","R"]}"#);
     for (fields, finding) in [

@@ -138,7 +138,12 @@ fn edited_copy_keeps_its_types_and_units() {
     site.run("schema add events events.proto").good();
     for unit in ["millis", "micros"] {
         let time = json!({"type": "long", "logicalType": format!("timestamp-{unit}")});
-        site.add("times", &order(&[json!({"name": "at", "type": time})])).good();
+        let schema = order(&[json!({"name": "at", "type": time})]);
+        if unit == "micros" {
+            site.add("times", &schema).failed(1, &["at .at", "other values"]);
+            site.run("schema set times --compatibility none").good();
+        }
+        site.add("times", &schema).good();
     }
     let timed = r#"{"id":1,"at":5}"#;
     for part in ["key", "value"] {
