@@ -21,8 +21,8 @@ pub(crate) struct CreateArgs {
     group: String,
     #[command(flatten)]
     options: SharedArgs,
-    /// Succeed even if the queue exists already; it is not changed, unless a share consumer has
-    /// created it
+    /// Succeed if the queue exists already with the requested topics, order and dead letters; it is
+    /// not changed, unless a share consumer has created it
     #[arg(long)]
     if_not_exists: bool,
     #[command(flatten)]

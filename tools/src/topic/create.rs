@@ -26,7 +26,8 @@ pub(crate) struct CreateArgs {
     /// A setting that differs from the default, such as retention.ms=86400000
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = values::pair)]
     configs: Vec<(String, String)>,
-    /// Succeed even if a topic exists already; it is not changed
+    /// Succeed if a topic exists already, unless it keeps less than requested, or lacks the
+    /// requested compaction, protection or validation; it is not changed
     #[arg(long)]
     if_not_exists: bool,
     /// Only check whether the topics could be created

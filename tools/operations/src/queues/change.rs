@@ -30,8 +30,8 @@ pub struct QueueRequest {
     /// offsets.
     #[schemars(length(min = 1))]
     pub group: String,
-    /// Succeed even if the queue exists already; it is not changed, unless a share consumer has
-    /// created it.
+    /// Succeed if the queue exists already with the requested topics, order and dead letters. It is
+    /// not changed, unless a share consumer has created it.
     #[serde(default)]
     pub if_not_exists: bool,
     #[serde(flatten)]
@@ -119,6 +119,7 @@ pub fn create<'a>(
             }
             let Before { topics, settings } = Before::read(admin, group, existing.as_ref()).await?;
             let result = QueueDone::new(group, topics, &settings);
+            result.check_has(options)?;
             return Ok(Warned { result, warnings: Vec::new() });
         }
         let mut before = Before::read(admin, group, existing.as_ref()).await?;
@@ -287,6 +288,29 @@ impl Before {
 }
 
 impl QueueDone {
+    /// Fails if this queue would not run, order or keep the jobs as the options ask.
+    fn check_has(&self, wanted: &QueueOptions) -> Result<(), Failure> {
+        let settings = wanted.checked_settings()?;
+        let missing = wanted.topics.iter().filter(|topic| !self.topics.contains(*topic));
+        let mut lacking: Vec<_> =
+            missing.map(|topic| format!("--topic {}", values::shell_word(topic))).collect();
+        if GroupSettings::of(&settings).orders_by_key && !self.ordered {
+            lacking.push("--ordered".to_owned());
+        }
+        let letter_topic = settings.get(DEAD_LETTER_TOPIC).filter(|name| !name.is_empty());
+        if let Some(topic) = letter_topic.filter(|_| self.dead_letter_topic.is_none()) {
+            lacking.push(format!("--dead-letter-topic {topic}"));
+        }
+        if lacking.is_empty() {
+            return Ok(());
+        }
+        let queue = values::shell_word(&self.group);
+        let options = lacking.join(" ");
+        let text = format!("queue {queue} exists already, but differs from the requested queue");
+        Err(Failure::new(FailureKind::Conflict, text)
+            .with_hint(format!("`thalweg queue alter {queue} {options}` changes it")))
+    }
+
     fn new(group: &str, topics: BTreeSet<String>, settings: &BTreeMap<String, String>) -> Self {
         let settings = GroupSettings::of(settings);
         Self {

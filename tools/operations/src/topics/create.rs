@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{Admin, CreatedTopic, DescribedTopic, ErrorCode, NewTopic};
 
+use super::existing::check_existing;
 use super::list::TopicSummary;
 use super::protection::{kept_retention_note, retention_to_keep};
 use super::settings::{self, Settings, insync_replicas_min, minimum_warning, seconds_warnings};
@@ -28,7 +29,8 @@ pub struct TopicRequest {
     #[serde(default, deserialize_with = "settings::pairs")]
     #[schemars(with = "Settings", default = "serde_json::Map::new")]
     pub configs: Vec<(String, String)>,
-    /// Succeed even if the topic exists already; the topic is not changed.
+    /// Succeed if the topic exists already, unless it keeps less than requested, or lacks the
+    /// requested compaction, protection or validation. The topic is not changed.
     #[serde(default)]
     pub if_not_exists: bool,
     /// Only check whether the topic could be created.
@@ -81,8 +83,9 @@ pub fn create<'a>(
         };
         let CreatedTopic { name, id, partitions, replication_factor } = match created {
             Err(error) if request.if_not_exists && error.code() == Some(ErrorCode::TopicExists) => {
-                let result = existing(admin.describe_topic(&request.topic).await?);
-                return Ok(Warned { result, warnings });
+                let described = admin.describe_topic(&request.topic).await?;
+                warnings.extend(check_existing(&described, &request.configs)?);
+                return Ok(Warned { result: existing(described), warnings });
             }
             created => created?,
         };

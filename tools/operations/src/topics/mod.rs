@@ -7,6 +7,7 @@ mod count;
 mod create;
 mod delete;
 mod describe;
+mod existing;
 mod health;
 mod key_order;
 mod list;

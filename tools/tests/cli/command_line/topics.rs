@@ -1,5 +1,7 @@
 //! `thalweg topic`: creates, lists, describes, alters and deletes topics, and explains refusals.
 
+use serde_json::json;
+use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, until};
 
 use super::broker;
@@ -86,6 +88,31 @@ fn several_topics_are_created_together_or_not_at_all() {
     let again = ["topic", "create", "b", "a", "-p", "3", "--if-not-exists", "--output", "json"];
     let told = broker.run(&again).good().json_lines();
     assert_eq!((&told[1]["name"], &told[1]["created"]), (&"a".into(), &false.into()));
+}
+
+#[test]
+fn existing_topic_must_be_as_safe_as_the_requested_one() {
+    let (_folder, broker) = broker();
+    let run = |line: &str| broker.run(&line.split(' ').collect::<Vec<_>>());
+    for (index, setting) in [
+        "retention.ms=-1",
+        "cleanup.policy=compact,delete",
+        "deletion.protection=true",
+        "confluent.value.schema.validation=true",
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        run(&format!("topic create t{index}")).good();
+        run(&format!("topic create t{index} --if-not-exists -c retention.ms=1d")).good();
+        let create = format!("topic create t{index} --if-not-exists -c {setting}");
+        let alter = format!("topic alter t{index} --config {setting}");
+        run(&create).failed(1, &["exists already", &format!("`thalweg {alter}`")]);
+        run(&alter).good();
+        run(&create).good();
+    }
+    let body = json!({"topic": "t3", "if_not_exists": true, "configs": {"retention.ms": "30d"}});
+    Http::of(&broker).json("POST", "/v1/topics", &body).failed(409, &["PATCH /v1/topics/t3"]);
 }
 
 #[test]

@@ -8,6 +8,20 @@ use super::{await_lag, broker, run, started};
 use crate::cli::command_line::json_output::check_fields;
 
 #[test]
+fn existing_queue_must_do_what_the_requested_one_does() {
+    let (_folder, broker) = broker();
+    run(&broker, "topic create jobs more").good();
+    run(&broker, "queue create mail --topic jobs --no-dead-letters").good();
+    for option in ["--ordered", "--topic more", "--dead-letter-topic dead"] {
+        let create = format!("queue create mail --topic jobs --if-not-exists {option}");
+        let alter = format!("queue alter mail {option}");
+        run(&broker, &create).failed(1, &["exists already", &format!("`thalweg {alter}`")]);
+        run(&broker, &alter).good();
+        run(&broker, &create).good();
+    }
+}
+
+#[test]
 fn queue_is_created_and_changed() {
     let (_folder, broker) = broker();
     let create = "queue create mail --topic jobs --create-topics --ordered";
