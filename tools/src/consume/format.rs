@@ -11,7 +11,7 @@ use thalweg_client::{Client, ConsumedRecord};
 use thalweg_command::console::Console;
 use thalweg_command::escape;
 use thalweg_command::stderr::note;
-use thalweg_operations::export::{CsvRows, ExportedRecords, JsonObjects};
+use thalweg_operations::export::{CsvRows, ExportedRecords, JsonObjects, UnreadableValues};
 use thalweg_operations::read::{ColumnChoice, Encoding, JsonRecord};
 use thalweg_operations::values::printable;
 use thalweg_operations::{Failure, binary, text};
@@ -219,6 +219,8 @@ pub(crate) struct Printer {
     encoding: Encoding,
     /// A terminal would obey the escape sequences in a record.
     is_for_terminal: bool,
+    /// The records that a program has got as bytes instead of JSON, with no field that says so.
+    undecoded: UnreadableValues,
 }
 
 impl Printer {
@@ -247,7 +249,8 @@ impl Printer {
             ]),
             Format::Pattern(pieces) => RecordWriter::Pattern(pieces),
         };
-        Ok(Self { writer, encoding, is_for_terminal: console.is_terminal() })
+        let undecoded = UnreadableValues::default();
+        Ok(Self { writer, encoding, is_for_terminal: console.is_terminal(), undecoded })
     }
 
     /// Finds or checks the columns of CSV. `records` is `None` for a pattern of topics, whose
@@ -285,6 +288,9 @@ impl Printer {
         decoded: &DecodedRecord,
     ) -> Result<(), Failure> {
         if !self.is_for_terminal {
+            if !matches!(self.writer, RecordWriter::Json) {
+                self.undecoded.add_undecoded(record, decoded);
+            }
             return self.write_exact(out, record, decoded);
         }
         let mut exact = Vec::new();
@@ -336,10 +342,11 @@ impl Printer {
     /// Fails if the output lacks values of the printed records.
     pub(crate) fn finish(&self) -> Result<(), Failure> {
         match &self.writer {
-            RecordWriter::Pattern(_) | RecordWriter::Json => Ok(()),
-            RecordWriter::Objects(objects) => objects.finish(),
-            RecordWriter::Rows(rows) => rows.finish(),
+            RecordWriter::Pattern(_) | RecordWriter::Json => {}
+            RecordWriter::Objects(objects) => objects.finish()?,
+            RecordWriter::Rows(rows) => rows.finish()?,
         }
+        self.undecoded.check("its bytes were printed instead")
     }
 
     /// Fails once a value could not be written in the requested form.

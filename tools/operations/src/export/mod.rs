@@ -12,3 +12,4 @@ mod unreadable;
 pub use csv::{CsvRows, GUARD_RULE};
 pub use object::JsonObjects;
 pub use scan::ExportedRecords;
+pub use unreadable::UnreadableValues;

@@ -1,6 +1,7 @@
 //! The values that an export could not write in the requested form.
 
 use thalweg_client::ConsumedRecord;
+use thalweg_registry_client::DecodedRecord;
 
 use crate::Failure;
 use crate::values::{count, printable};
@@ -8,7 +9,7 @@ use crate::values::{count, printable};
 /// The export goes on after such a value, so that one bad record hides no other, and fails at its
 /// end.
 #[derive(Clone, Debug, Default)]
-pub(super) struct UnreadableValues {
+pub struct UnreadableValues {
     count: u64,
     /// The place of the first value, and the reason.
     first: Option<String>,
@@ -20,8 +21,15 @@ impl UnreadableValues {
         self.first.get_or_insert_with(|| format!("{}: {}", address(record), printable(reason)));
     }
 
+    /// Adds the record if its key or value could not be decoded with its schema.
+    pub fn add_undecoded(&mut self, record: &ConsumedRecord, decoded: &DecodedRecord) {
+        if let Some(error) = decoded.error() {
+            self.add(record, &error.to_string());
+        }
+    }
+
     /// `consequence` says what the export has instead of such a value.
-    pub(super) fn check(&self, consequence: &str) -> Result<(), Failure> {
+    pub fn check(&self, consequence: &str) -> Result<(), Failure> {
         let Some(first) = &self.first else { return Ok(()) };
         let values = count(self.count, "value");
         Err(Failure::failed(format!(

@@ -77,7 +77,7 @@ pub const READERS: [(&str, Reach, Read); 17] = [
     ("a stream of events", Reach::UntilDamage, http_events),
     ("an HTTP search", Reach::All, |site, topic, days| http_search(site, topic, days, "no_groups")),
     ("a download of hits", Reach::All, |site, topic, days| {
-        http_search(site, topic, days, "download=jsonl")
+        http_search(site, topic, days, "download=jsonl&partial=true")
     }),
     ("the console's listing", Reach::All, console_listing),
     ("the console's search", Reach::All, console_search),

@@ -104,8 +104,16 @@ fn value_that_fills_no_column_fails_the_export() {
     let member = "consume events --group g --format";
     line(&broker, &format!("{member} csv --columns id")).failed(1, &["events:0 offset 1"]);
     assert_eq!(line(&broker, &format!("{member} value")).good().stdout, "broken\n{\"id\":3}\n");
-    let file = Http::of(&broker).get("/v1/topics/events/records?download=csv&columns=id").text();
-    assert!(file.lines().last().unwrap().contains("this file is incomplete"), "{file}");
+    for path in ["records?", "find?key=k&"] {
+        for partial in [false, true] {
+            let method = if path == "records?" { "GET" } else { "POST" };
+            let path = format!("/v1/topics/events/{path}download=csv&columns=id&partial={partial}");
+            let reply = Http::of(&broker).send(method, &path, b"");
+            let file = reply.text();
+            assert!(file.lines().last().unwrap().contains("this file is incomplete"), "{file}");
+            assert_eq!(reply.is_complete, partial, "{path}");
+        }
+    }
 }
 
 #[test]

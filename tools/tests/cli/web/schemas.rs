@@ -71,7 +71,8 @@ fn consume_prints_json_and_keeps_the_bytes() {
     let setup =
         Setup::new(&[order(LARGE, "é\n"), b"plain".to_vec(), framed(9, b"a"), framed(9, b"b")]);
     let first = format!(r#"{{"id":{LARGE},"note":"é\n"}}"#);
-    let ran = setup.decoding("consume orders --format %k=%v").good();
+    let ran =
+        setup.decoding("consume orders --format %k=%v").failed(1, &["2 values could not be read"]);
     let expected = format!("\"k\"={first}\n\"k\"=plain\n\"k\"=\0\0\0\0\ta\n\"k\"=\0\0\0\0\tb\n");
     assert_eq!(ran.stdout, expected);
     assert_eq!(ran.stderr.matches("warning").count(), 1, "{ran:?}");

@@ -1,7 +1,8 @@
 //! The records of a read or a search as a file.
 //!
 //! A file has nothing but records, so that `thalweg produce` or a spreadsheet can take it. Only if
-//! records or values were left out, its last line says so.
+//! records or values were left out, its last line says so. The transfer then fails, unless the
+//! request expects that.
 
 use std::time::Duration;
 
@@ -11,7 +12,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;
 use thalweg_client::{Client, ConsumedRecord};
-use thalweg_operations::export::{CsvRows, ExportedRecords, GUARD_RULE, JsonObjects};
+use thalweg_operations::export::{
+    CsvRows, ExportedRecords, GUARD_RULE, JsonObjects, UnreadableValues,
+};
 use thalweg_operations::read::{Encoding, JsonRecord};
 use thalweg_operations::{Failure, text};
 use thalweg_registry_client::{DecodedRecord, Decoder};
@@ -40,6 +43,7 @@ pub(super) struct FileQuery<'a> {
     pub(super) columns: Option<&'a str>,
     pub(super) separator: Option<&'a str>,
     pub(super) encoding: Encoding,
+    pub(super) allows_partial: bool,
 }
 
 enum FileContent {
@@ -52,12 +56,14 @@ pub(super) struct Download {
     topic: String,
     encoding: Encoding,
     content: FileContent,
+    allows_partial: bool,
+    undecoded: UnreadableValues,
 }
 
 impl Download {
     /// `None` if the parameters ask for no file.
     pub(super) fn requested(topic: &str, query: FileQuery<'_>) -> Result<Option<Self>, HttpError> {
-        let FileQuery { format, encoding, .. } = query;
+        let FileQuery { format, encoding, allows_partial, .. } = query;
         let columns = optional("columns", query.columns, str::parse)?;
         let separator = optional("csv_separator", query.separator, text::cell_separator)?;
         let content = match format {
@@ -74,7 +80,8 @@ impl Download {
             Some(FileFormat::Jsonl) => FileContent::Records,
             None => return Ok(None),
         };
-        Ok(Some(Self { topic: topic.to_owned(), encoding, content }))
+        let undecoded = UnreadableValues::default();
+        Ok(Some(Self { topic: topic.to_owned(), encoding, content, allows_partial, undecoded }))
     }
 
     pub(super) fn topic(&self) -> &str {
@@ -102,6 +109,9 @@ impl Download {
         record: &ConsumedRecord,
         decoded: &DecodedRecord,
     ) -> Result<(), Failure> {
+        if !matches!(self.content, FileContent::Records) {
+            self.undecoded.add_undecoded(record, decoded);
+        }
         match &mut self.content {
             FileContent::Records => chunk.push(&JsonRecord::new(record, decoded, self.encoding)),
             FileContent::Objects(objects) => Ok(objects.write(chunk.out(), record, decoded)?),
@@ -109,17 +119,23 @@ impl Download {
         }
     }
 
-    /// Adds the last line, if records or values are missing.
+    /// Adds the last line, if records or values are missing. `lacks_records` is false if the
+    /// `omissions` are only deleted records, or records beyond the requested count.
     pub(super) fn finish(
         &self,
         chunk: &mut Chunk,
         mut omissions: Vec<String>,
+        lacks_records: bool,
     ) -> Result<(), Failure> {
         let values = match &self.content {
             FileContent::Records => Ok(()),
             FileContent::Objects(objects) => objects.finish(),
             FileContent::Rows(rows) => rows.finish(),
         };
+        let values = values.and_then(|()| self.undecoded.check("the file has its bytes instead"));
+        if (lacks_records || values.is_err()) && !self.allows_partial {
+            chunk.mark_incomplete();
+        }
         omissions.extend(values.err().map(Failure::into_text));
         if omissions.is_empty() {
             return Ok(());

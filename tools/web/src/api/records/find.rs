@@ -73,6 +73,10 @@ pub(super) struct FindQuery {
     columns: Option<String>,
     /// With `download=csv`: the separator of the cells, such as `;` or `tab`; default a comma.
     csv_separator: Option<String>,
+    /// With `download`: do not abort the transfer of a file that lacks records or values. Its last
+    /// line names them.
+    #[serde(default)]
+    partial: bool,
 }
 
 impl FindQuery {
@@ -131,7 +135,13 @@ pub(super) async fn find(
     let encoding = query.encoding.unwrap_or_default();
     let columns = query.columns.as_deref();
     let separator = query.csv_separator.as_deref();
-    let wanted = FileQuery { format: query.download, columns, separator, encoding };
+    let wanted = FileQuery {
+        format: query.download,
+        columns,
+        separator,
+        encoding,
+        allows_partial: query.partial,
+    };
     let mut file = Download::requested(&topic, wanted)?;
     let file_headers = file.as_ref().map(Download::headers).unwrap_or_default();
     let request = FindRequest { decoder: web.decoder(&caller), ..query.request(&topic)? };
@@ -146,6 +156,7 @@ pub(super) async fn find(
     let search = Search {
         finder,
         hits: VecDeque::new(),
+        hits_max: request.hits_max,
         decoder: request.decoder,
         encoding,
         file,
@@ -162,6 +173,7 @@ struct Search {
     /// The hits that did not fit into the last chunk. Decoded, they can be much larger than their
     /// response.
     hits: VecDeque<Hit>,
+    hits_max: u64,
     decoder: Decoder,
     encoding: Encoding,
     file: Option<Download>,
@@ -177,7 +189,12 @@ impl Search {
         if summary.gaps.iter().any(|gap| gap.reason == Reason::Limit) {
             omissions.push("the search has stopped at count or bytes_max".to_owned());
         }
-        file.finish(chunk, omissions)
+        let has_count = summary.progress.hits == self.hits_max;
+        let is_lack =
+            |reason: Reason| reason.is_failure() || !has_count && reason != Reason::Deleted;
+        let is_undecoded = summary.undecoded.as_ref().is_some_and(|it| it.is_failure || !has_count);
+        let lacks_records = is_undecoded || summary.gaps.iter().any(|gap| is_lack(gap.reason));
+        file.finish(chunk, omissions, lacks_records)
     }
 }
 

@@ -86,6 +86,10 @@ pub(super) struct ReadQuery {
     columns: Option<String>,
     /// With `download=csv`: the separator of the cells, such as `;` or `tab`; default a comma.
     csv_separator: Option<String>,
+    /// With `download`: do not abort the transfer of a file that lacks records or values. Its last
+    /// line names them.
+    #[serde(default)]
+    partial: bool,
 }
 
 impl ReadQuery {
@@ -152,7 +156,13 @@ pub(super) async fn read(
     let encoding = query.encoding.unwrap_or_default();
     let columns = query.columns.as_deref();
     let separator = query.csv_separator.as_deref();
-    let wanted = FileQuery { format: query.download, columns, separator, encoding };
+    let wanted = FileQuery {
+        format: query.download,
+        columns,
+        separator,
+        encoding,
+        allows_partial: query.partial,
+    };
     let mut file = Download::requested(&topic, wanted)?;
     let file_headers = file.as_ref().map(Download::headers).unwrap_or_default();
     let client = caller.own_client()?;
@@ -249,7 +259,10 @@ impl StreamSource for Records {
         }
         let goes_on = has_more && self.remaining > 0;
         if let (Some(file), false) = (&self.file, goes_on) {
-            file.finish(chunk, Gap::describe_all(file.topic(), self.reader.gaps()))?;
+            let gaps = self.reader.gaps();
+            let lacks_records =
+                self.remaining > 0 && gaps.iter().any(|gap| gap.reason != Reason::Deleted);
+            file.finish(chunk, Gap::describe_all(file.topic(), gaps), lacks_records)?;
         }
         Ok(goes_on)
     }

@@ -54,16 +54,23 @@ impl Framing {
 pub(super) struct Chunk {
     framing: Framing,
     bytes: Vec<u8>,
+    /// Whether the transfer is aborted after this last chunk, although the source has not failed.
+    is_incomplete: bool,
 }
 
 impl Chunk {
     pub(super) const fn new(framing: Framing) -> Self {
-        Self { framing, bytes: Vec::new() }
+        Self { framing, bytes: Vec::new(), is_incomplete: false }
     }
 
     /// For lines that are no JSON.
     pub(super) fn out(&mut self) -> &mut dyn io::Write {
         &mut self.bytes
+    }
+
+    /// Fails the transfer after this chunk, which must be the last and must say why.
+    pub(super) const fn mark_incomplete(&mut self) {
+        self.is_incomplete = true;
     }
 
     pub(super) const fn is_full(&self) -> bool {
@@ -115,7 +122,7 @@ impl Chunk {
                 return self.push(error).is_err() || !has_events;
             }
         }
-        false
+        self.is_incomplete
     }
 }
 

@@ -180,6 +180,8 @@ impl SearchForm {
                     ("partition", self.partition.trim()),
                     ("columns", columns),
                     ("encoding", if format == "csv" { "readable" } else { "" }),
+                    // A browser discards a failed transfer, and with it the line that says why.
+                    ("partial", "true"),
                     ("download", format),
                 ],
             )
