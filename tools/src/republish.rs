@@ -6,7 +6,7 @@ use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_command::table::Table;
 use thalweg_operations::Failure;
-use thalweg_operations::publish::{Publisher, Republished, republish, republish_as_jobs};
+use thalweg_operations::publish::{CopyKind, CopyRequest, Publisher, Republished, republish};
 use thalweg_operations::read::RecordAddress;
 
 use crate::complete;
@@ -35,21 +35,26 @@ pub(crate) struct RepublishArgs {
     #[arg(long)]
     as_jobs: bool,
 
+    /// Publish the copies even if their schema ids name other schemas in that topic
+    #[arg(long)]
+    yes: bool,
+
     #[command(flatten)]
     connect: Connect,
 }
 
 impl RepublishArgs {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let Self { topic, records, to, as_jobs, connect } = &self;
+        let Self { topic, records, to, as_jobs, yes, connect } = &self;
+        let request = CopyRequest {
+            source: topic,
+            places: records,
+            target: to,
+            kind: if *as_jobs { CopyKind::Job } else { CopyKind::Record },
+            skips_schema_check: *yes,
+        };
         let done = runtime()?.block_on(async {
-            let client = connect.client()?;
-            let publisher = Publisher::default();
-            if *as_jobs {
-                republish_as_jobs(&client, &publisher, topic, records, to).await
-            } else {
-                republish(&client, &publisher, topic, records, to).await
-            }
+            republish(&connect.client()?, &Publisher::default(), request).await
         })?;
         for warning in &done.warnings {
             console.note(&format!("warning: {warning}"));

@@ -49,6 +49,14 @@ pub(crate) const NAME_TAKEN: Wording = Wording::differing(
      with --as NAME, or the newer one with --displace NAME",
     "give the restored topic another name with `as`, or the newer one with `displace`; the command line can also merge both topics",
 );
+pub(crate) const PUBLISH_ANYWAY: Wording = Wording::differing(
+    "--yes publishes such records nevertheless",
+    "`yes=true` publishes such records nevertheless",
+);
+pub(crate) const PUBLISH_PLAIN: Wording = Wording::differing(
+    "--yes or --format bytes publishes records without a schema",
+    "`yes=true` or `format=bytes` publishes records without a schema",
+);
 
 /// The remedy for a missing login.
 pub(crate) const LOG_IN: &str = "add --user NAME or --token-file FILE; a context stores them, but --broker and THALWEG_BROKER bypass contexts";

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use thalweg_operations::failure::Failure;
 use thalweg_operations::publish::{
-    Format, LineFormat, SAMPLE_LINES, TopicRules, warning_about_lines,
+    Format, LineFormat, SAMPLE_LINES, TopicRules, check_lines, warning_about_lines,
 };
 use thalweg_operations::text::{STANDARD_INPUT, decoded, hint_of, name, with_hint};
 use tokio::sync::mpsc;
@@ -217,10 +217,11 @@ impl Reader {
         let is_exact = self.shape.format == Format::Bytes;
         let bytes_max =
             LINE_BYTES_MAX * if self.shape.format == Format::Json { JSON_FACTOR } else { 1 };
-        // Collect the first lines, to warn if the input does not look like one record per line.
+        // Collect the first lines, to notice input that does not look like one record per line.
         // Lines that must be JSON need no warning, because they fail to parse.
         let mut sample =
             (self.shape.format == Format::Value && !self.shape.is_json()).then(Vec::new);
+        let mut has_warned = false;
         loop {
             let filled = buffer.len();
             if filled > bytes_max {
@@ -247,9 +248,11 @@ impl Reader {
             let mut piece = LineChunk::new(bytes, first, is_exact);
             if let Some(lines) = &mut sample {
                 lines.extend_from_slice(&piece.bytes);
-                piece.warnings.extend(warning_about_lines(name, lines));
+                check_lines(lines).map_err(io::Error::other)?;
+                piece.warnings.extend(warning_about_lines(name, lines).filter(|_| !has_warned));
+                has_warned |= !piece.warnings.is_empty();
             }
-            sample.take_if(|_| line > SAMPLE_LINES || !piece.warnings.is_empty());
+            sample.take_if(|_| line > SAMPLE_LINES);
             let is_gone = !piece.bytes.is_empty() && !self.send(piece, name);
             if is_gone || is_last {
                 return Ok(());

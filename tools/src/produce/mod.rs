@@ -13,7 +13,6 @@ mod rows;
 mod run;
 mod sink;
 mod source;
-mod suggestion;
 mod summary;
 mod timeout;
 

@@ -100,6 +100,11 @@ pub(crate) struct ProduceArgs {
     #[arg(long)]
     keep_partitions: bool,
 
+    /// Publish records without a schema although the topic has a subject, and copies whose schema
+    /// ids name other schemas here
+    #[arg(long)]
+    yes: bool,
+
     /// When a record counts as delivered
     #[arg(short, long, value_enum, default_value = "all")]
     acks: AcksName,
@@ -285,6 +290,7 @@ impl ProduceArgs {
             partition: self.partition,
             keeps_partitions: self.keep_partitions,
             encoders: Encoders::default(),
+            skips_schema_check: self.yes || self.format == Format::Bytes,
         };
         shape.check()?;
         Ok(shape)

@@ -11,14 +11,15 @@ use std::pin::pin;
 use thalweg_client::{Client, Delivered, Receipt, SendError};
 use thalweg_command::signals::EndSignals;
 use thalweg_operations::failure::{Failure, undelivered};
-use thalweg_operations::publish::{CopyCheck, LineFormat, TopicRules, invalid_index, own_refusal};
+use thalweg_operations::publish::{
+    CopyCheck, LineFormat, SchemaCheck, TopicRules, invalid_index, own_refusal,
+};
 use thalweg_operations::{text, values};
 
 use super::lines::{EXACT_HINT, InputChunks};
 use super::piece::{LineChunk, LinePosition};
 use super::progress::ProduceProgress;
 use super::sink::Sink;
-use super::suggestion::Suggestion;
 use super::summary::ProduceCounts;
 
 const STOPPING: &str = "stopping once the lines that were read are delivered; another Ctrl-C or \
@@ -35,7 +36,7 @@ pub(super) struct Run<'a, S> {
     shape: &'a LineFormat,
     rules: TopicRules,
     copy_check: CopyCheck,
-    suggestion: Suggestion,
+    schemas: SchemaCheck,
     input: InputChunks,
     sink: &'a mut S,
     /// Records without a receipt, in the order of their lines.
@@ -54,10 +55,10 @@ impl<'a, S: Sink> Run<'a, S> {
         progress: ProduceProgress,
     ) -> Self {
         let copy_check = CopyCheck::new(client, shape, rules);
-        let suggestion = Suggestion::new(client, rules);
+        let schemas = SchemaCheck::new(client, shape, rules);
         let waiting = VecDeque::new();
         let counts = ProduceCounts::default();
-        Self { shape, rules, copy_check, suggestion, input, sink, waiting, counts, progress }
+        Self { shape, rules, copy_check, schemas, input, sink, waiting, counts, progress }
     }
 
     /// Publishes all lines and waits for all receipts. The first signal stops reading the input,
@@ -103,30 +104,24 @@ impl<'a, S: Sink> Run<'a, S> {
         let sent = self.send_all().await;
         // Records that were sent before the failure are still delivered and counted.
         let delivered = self.deliver_rest().await;
-        if let Some(warning) = self.suggestion.warning().await {
-            self.progress.note(&warning);
-        }
         sent.and(delivered)
     }
 
     async fn send_all(&mut self) -> Result<(), Failure> {
         loop {
             let first = self.first_waiting();
-            let Self { input, waiting, progress, suggestion, .. } = self;
+            let Self { input, waiting, progress, .. } = self;
             let next = async {
                 tokio::select! {
                     piece = input.next() => Next::Piece(piece),
                     // Report a failed delivery even while no input arrives.
                     (position, result) = oldest(waiting), if !waiting.is_empty() => Next::Settled(position, result),
-                    warning = suggestion.warning(), if suggestion.is_under_way() => Next::Suggested(warning),
                 }
             };
             match progress.during(first, next).await {
                 Next::Piece(Some(piece)) => self.send(&piece?).await?,
                 Next::Piece(None) => return Ok(()),
                 Next::Settled(position, result) => self.settle(position, result)?,
-                Next::Suggested(Some(warning)) => self.progress.note(&warning),
-                Next::Suggested(None) => {}
             }
         }
     }
@@ -164,12 +159,10 @@ impl<'a, S: Sink> Run<'a, S> {
             if let Some(warning) = self.copy_check.override_warning(self.shape, line, &draft) {
                 self.progress.note(&format!("warning: {warning}"));
             }
-            if let Some(warning) = &draft.ignored_edit {
-                if self.counts.ignored_edits == 0 {
-                    let position = self.input.describe(position);
-                    self.progress.note(&format!("warning: {position}: {warning}"));
-                }
-                self.counts.ignored_edits += 1;
+            let warnings = self.schemas.check(self.shape, &draft).await;
+            for warning in warnings.map_err(|failure| self.failed(position, failure))? {
+                let position = self.input.describe(position);
+                self.progress.note(&format!("warning: {position}: {warning}"));
             }
             let kept = self.rules.kept_partition(self.shape, line);
             let kept = kept.map_err(|failure| self.failed(position, failure))?;
@@ -177,7 +170,6 @@ impl<'a, S: Sink> Run<'a, S> {
                 let position = self.input.describe(position);
                 self.progress.note(&format!("warning: {position}: {warning}"));
             }
-            self.suggestion.observe(self.shape, &draft, || self.input.describe(position));
             let record = self.shape.record(&draft, kept);
             let receipt = match self.sink.try_send(&record) {
                 Ok(Some(receipt)) => Ok(receipt),
@@ -273,7 +265,6 @@ impl<'a, S: Sink> Run<'a, S> {
 enum Next {
     Piece(Option<Result<LineChunk, Failure>>),
     Settled(LinePosition, Result<Delivered, SendError>),
-    Suggested(Option<String>),
 }
 
 /// Waits for the oldest receipt and removes it. Cancel-safe: a dropped call changes nothing.

@@ -20,8 +20,6 @@ pub(super) struct ProduceCounts {
     pub(super) delivered: u64,
     /// Lines that are no UTF-8 text.
     pub(super) odd: u64,
-    /// Lines in which a `_base64` field overrides a text that differs from it.
-    pub(super) ignored_edits: u64,
 }
 
 pub(super) struct ProduceSummary<'a> {
@@ -83,10 +81,6 @@ impl ProduceSummary<'_> {
         if self.counts.odd > 1 {
             let lines = values::count(self.counts.odd, "line");
             console.note(&format!("warning: {lines} are not UTF-8 text"));
-        }
-        if self.counts.ignored_edits > 1 {
-            let lines = values::count(self.counts.ignored_edits, "line");
-            console.note(&format!("warning: in {lines}, a _base64 field overrides another text"));
         }
     }
 }

@@ -10,7 +10,9 @@ use bytes::Bytes;
 use serde_json::value::RawValue;
 
 use super::draft::Draft;
-use super::format_warnings::{warning_about_body, warning_about_key, warning_about_lines};
+use super::format_warnings::{
+    check_lines, warning_about_body, warning_about_key, warning_about_lines,
+};
 use super::json;
 use super::shape::{Format, LineFormat};
 use super::table::CsvTable;
@@ -54,9 +56,22 @@ impl Body {
         Ok(Self { bytes, content, has_lines })
     }
 
-    /// The warning if the body seems to hold other records than `shape` makes of it. Only for
-    /// values and keys: any other format says what the body is.
-    pub fn format_warning(&self, shape: &LineFormat, media_type: &str) -> Option<String> {
+    /// Fails if the body certainly holds other records than `shape` makes of it, and returns a
+    /// warning if it seems to.
+    pub fn check_format(
+        &self,
+        shape: &LineFormat,
+        media_type: &str,
+    ) -> Result<Option<String>, Failure> {
+        // Lines that must be JSON fail later, with their number.
+        if shape.format == Format::Value && self.has_lines && self.content == BodyFormat::Text {
+            check_lines(&self.bytes).map_err(|problem| malformed(&io::Error::other(problem)))?;
+        }
+        Ok(self.format_warning(shape, media_type))
+    }
+
+    /// Only for values and keys: any other format says what the body is.
+    fn format_warning(&self, shape: &LineFormat, media_type: &str) -> Option<String> {
         match shape.format {
             Format::Value if self.has_lines => warning_about_lines(media_type, &self.bytes),
             Format::Value => {

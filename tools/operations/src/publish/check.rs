@@ -1,25 +1,17 @@
 //! Finds the records that a topic would refuse, before any record is sent.
 //!
-//! A `Body` is the whole input of a request, a `Draft` is one parsed record, and the `LineFormat`
-//! has the options that apply to all records.
+//! A `Draft` is one parsed record, and the `LineFormat` has the options that apply to all records.
 
 use thalweg_client::{Client, DescribedTopic, ErrorCode, TopicId};
 use thalweg_protocol::batch::HEADER_BYTES;
 use thalweg_protocol::codec::varint;
 
-use super::body::Body;
 use super::draft::Draft;
 use super::json;
 use super::plain::PlainParts;
 use super::shape::{Format, LineFormat};
+use crate::topics::Demands;
 use crate::{Failure, FailureKind, values};
-
-/// The most lines in a body, which bounds the list of failed lines.
-const LINES_MAX: u32 = 1_000_000;
-
-/// The most bytes in all records of a body. A key or header for every line makes them larger than
-/// the body.
-const RECORDS_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// The bytes that a producer reserves in a batch for the lengths and deltas of a record, and of
 /// each header.
@@ -48,11 +40,14 @@ fn batch_bytes_max(topic: &DescribedTopic) -> usize {
 
 /// The properties of a topic that decide whether it takes a record.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about a topic")]
 pub struct TopicRules {
     pub(super) id: TopicId,
     pub(super) partitions: usize,
     pub(super) is_replicated: bool,
     batch_bytes_max: usize,
+    /// Whether the topic's validation stores invalid records.
+    pub(super) counts_invalid: bool,
     needs_keys: bool,
     /// Whether the topic is compacted, and not known to be empty.
     pub(super) may_have_keys: bool,
@@ -68,6 +63,7 @@ impl TopicRules {
         Self {
             id: topic.id,
             partitions: topic.partitions.len(),
+            counts_invalid: Demands::of(topic).is_some_and(|demands| !demands.rejects),
             is_replicated: topic.partitions.iter().any(|it| it.replicas.len() > 1),
             batch_bytes_max: if is_compressed { usize::MAX } else { batch_bytes_max(topic) },
             needs_keys,
@@ -148,44 +144,9 @@ impl TopicRules {
         let headers = draft.headers.len() + shape.headers.len();
         Ok(bytes + RECORD_OVERHEAD_BYTES + headers * HEADER_OVERHEAD_BYTES)
     }
-
-    /// Checks every record of a body. Returns the size of the largest, as [`Self::check`] does.
-    pub(super) async fn check_all(
-        &self,
-        shape: &LineFormat,
-        body: &Body,
-    ) -> Result<usize, Failure> {
-        let mut largest = 0;
-        let mut total = 0;
-        let mut pace = YieldPace::default();
-        let mut parts = body.parts(shape)?;
-        while let Some((line, part)) = parts.read()? {
-            let locate = |text| format!("{}: {text}; nothing was stored", body.name(line));
-            let draft = body
-                .checked(shape, &part)
-                .map_err(|problem| Failure::new(FailureKind::Invalid, locate(problem)))?;
-            if let Some(draft) = draft {
-                let bytes = self.check(shape, &draft).map_err(|it| it.map_text(locate))?;
-                self.kept_partition(shape, &part).map_err(|it| it.map_text(locate))?;
-                largest = largest.max(bytes);
-                total += bytes - HEADER_BYTES;
-            }
-            if line > LINES_MAX || total > RECORDS_BYTES_MAX {
-                return Err(too_large(locate(format!(
-                    "a body may have {} lines, and its records {} with their keys and headers: send several requests",
-                    values::grouped(LINES_MAX),
-                    values::size(RECORDS_BYTES_MAX as u64),
-                ))));
-            }
-            if pace.is_due(part.len()) {
-                tokio::task::yield_now().await;
-            }
-        }
-        Ok(largest)
-    }
 }
 
-fn too_large(text: String) -> Failure {
+pub(super) fn too_large(text: String) -> Failure {
     Failure::new(FailureKind::Refused(ErrorCode::BatchTooLarge), text)
 }
 

@@ -34,7 +34,6 @@ pub(super) async fn deliver(
     let mut bytes = 0;
     let mut waiting: VecDeque<(u32, Receipt)> = VecDeque::new();
     let mut unsent = Vec::new();
-    let mut warnings = Vec::new();
     let mut copy_warnings = Vec::new();
     while let Ok(Some((line, part))) = parts.read() {
         if pace.is_due(part.len()) {
@@ -50,11 +49,6 @@ pub(super) async fn deliver(
         if !tally.failed.is_empty() {
             unsent.push(line);
             continue;
-        }
-        if let Some(warning) = &draft.ignored_edit
-            && warnings.is_empty()
-        {
-            warnings.push(format!("{}: {warning}; later cases are not named", body.name(line)));
         }
         copy_warnings.extend(copy_check.override_warning(shape, &part, &draft));
         for warning in copy_check.warnings(&draft, kept).await {
@@ -86,8 +80,7 @@ pub(super) async fn deliver(
         sent_bytes: after.bytes - before.bytes,
         retries: after.retries - before.retries,
     };
-    warnings.extend(copy_warnings);
-    warnings.extend(parts.take_warnings());
+    let warnings = [copy_warnings, parts.take_warnings()].concat();
     Publication { totals, offsets, failed: tally.failed, warnings }
 }
 

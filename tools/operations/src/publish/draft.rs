@@ -16,8 +16,8 @@ pub struct Draft<'a> {
     pub value: Option<Cow<'a, [u8]>>,
     pub timestamp: Option<TimestampMs>,
     pub headers: Vec<Header<'a>>,
-    /// The warning if a `_base64` field of the line overrides a text that differs from it.
-    pub ignored_edit: Option<String>,
+    /// Whether the record was read from a topic.
+    pub is_copy: bool,
     /// The ways in which a new encoding may have changed a copy.
     pub possible_changes: Vec<String>,
     /// The meaning that copied bytes had at their source.

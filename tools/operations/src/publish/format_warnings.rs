@@ -1,7 +1,7 @@
 //! Notices input that seems to be divided into records in another way than its options say.
 //!
-//! These are guesses, so they only give warnings. `--format bytes` states that the input is meant
-//! as it is.
+//! A guess only gives a warning, and [`check_lines`] refuses what is certain. `--format bytes`
+//! states that the input is meant as it is.
 
 use serde::de::IgnoredAny;
 
@@ -17,6 +17,31 @@ const SAMPLE_BYTES: usize = 64 * 1024;
 const CSV_LABELS: [&str; 4] = ["csv", "tsv", "-separated-values", "ms-excel"];
 
 const HOW_TO_SILENCE: &str = "`--format bytes` turns this warning off";
+
+/// Fails if the input is JSON, and one of its first values spans several lines.
+pub fn check_lines(first_lines: &[u8]) -> Result<(), String> {
+    let input = sample(first_lines);
+    let mut values = serde_json::Deserializer::from_slice(input).into_iter::<IgnoredAny>();
+    for _ in 0..SAMPLE_LINES {
+        let rest = input.get(values.byte_offset()..).unwrap_or_default();
+        let spans_lines = match values.next() {
+            Some(Ok(_)) => {
+                let length = values.byte_offset() + rest.len() - input.len();
+                filled_lines(rest.get(..length).unwrap_or_default()).nth(1).is_some()
+            }
+            // Two lines may also be a truncated record and a whole one.
+            Some(Err(error)) => error.is_eof() && filled_lines(rest).nth(2).is_some(),
+            None => break,
+        };
+        if spans_lines {
+            return Err("the JSON spans several lines, but each line would become a record; \
+                convert it with `jq -c . FILE`, or an array with `jq -c '.[]' FILE`; \
+                `--format bytes` publishes the lines as they are"
+                .to_owned());
+        }
+    }
+    Ok(())
+}
 
 /// The warning for input of which each line becomes a record. `label` is its file name or media
 /// type.
@@ -198,6 +223,23 @@ mod tests {
             ("", "", ""),
         ] {
             check(warning_about_lines(label, input.as_bytes()).as_deref(), expected, input);
+        }
+    }
+
+    #[test]
+    fn only_certain_json_of_several_lines_is_refused() {
+        for input in ["{\n\"a\": 1\n}\n", "{}\n{\"a\":\n2}\n", "[\r\n{},\r\n{},\r\n"] {
+            assert!(check_lines(input.as_bytes()).is_err(), "{input:?}");
+        }
+        for input in [
+            "{}\n\n[1]\n2\n",
+            "{\n",
+            "{\"a\":\n{}\n",
+            "{\"a\":\n{}\n{}\n",
+            "log\n{\n}\n",
+            "{\na\nb\n",
+        ] {
+            assert_eq!(check_lines(input.as_bytes()), Ok(()), "{input:?}");
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! A key, a value or the headers may appear twice in a line: *shown* as text or decoded JSON, and
 //! *exact* in a field such as `value_base64`. The exact bytes are published, so a line whose shown
-//! form was edited gets a warning. A line with an `offset` counts as *printed* by `consume`, and is
+//! form was edited is refused. A line with an `offset` counts as *printed* by `consume`, and is
 //! checked more strictly than a line that somebody has written.
 
 use std::borrow::Cow;
@@ -25,8 +25,8 @@ use crate::values::text_crc;
 type ShownHeader<'a> = (Cow<'a, str>, Option<Cow<'a, str>>);
 
 /// Removing the field is no remedy: it would corrupt binary headers, such as the ids of schemas.
-const EDITED_HEADERS: &str = "its headers and headers_base64 disagree, and headers_base64 is \
-    published; make the same edit in that field, with the values in Base64";
+const EDITED_HEADERS: &str = "its headers and headers_base64 disagree; make the same edit in \
+    headers_base64, with the values in Base64";
 
 /// The fields of a record. The topic is accepted but ignored, and the partition is read only on
 /// request.
@@ -70,7 +70,7 @@ impl Printed<'_> {
         }
     }
 
-    /// Fails with a warning if the exact bytes replace a text that was edited, as for a redaction.
+    /// Fails if the exact bytes would replace a text that was edited, as for a redaction.
     fn check_edits(&self, encoders: &Encoders) -> Result<(), String> {
         if self.encoding == Some(Encoding::Base64) {
             return Ok(());
@@ -101,7 +101,7 @@ impl Printed<'_> {
                 return Ok(());
             }
             return Err(format!(
-                "its {part} was edited, but the original in {part}_base64 is published; encode the \
+                "its {part} was edited, but {part}_base64 still has the original; encode the \
                  edit with `--{part}-schema`, or remove {part}_base64 to publish it as text"
             ));
         }
@@ -139,10 +139,7 @@ impl Printed<'_> {
 }
 
 fn disagreement(part: &str) -> String {
-    format!(
-        "its {part} and {part}_base64 disagree, and {part}_base64 is published; remove that field \
-         to publish the text"
-    )
+    format!("its {part} and {part}_base64 disagree; remove {part}_base64 to publish the text")
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -161,6 +158,12 @@ pub(super) fn record<'a>(
     line: &'a [u8],
     encoders: &Encoders,
 ) -> Result<(Draft<'a>, Spellings), String> {
+    let printed = parse(line)?;
+    printed.check_edits(encoders)?;
+    convert(printed, encoders)
+}
+
+fn parse(line: &[u8]) -> Result<Printed<'_>, String> {
     let explain = |problem: String| {
         format!(
             "it is no record as `consume --format json` prints it, such as {{\"key\":\"a\",\"value\":\"b\"}}: {problem}"
@@ -170,11 +173,14 @@ pub(super) fn record<'a>(
     if line.trim_ascii_start().starts_with(b"[") {
         return Err(explain(format!("it is a JSON array{LIST_HINT}")));
     }
-    let printed: Printed<'_> = serde_json::from_slice(line).map_err(|error| {
-        explain(unfinished(line, &error).unwrap_or_else(|| problem(line, &error)))
-    })?;
-    // Invalid Base64 is refused below.
-    let ignored_edit = printed.check_edits(encoders).err();
+    serde_json::from_slice(line)
+        .map_err(|error| explain(unfinished(line, &error).unwrap_or_else(|| problem(line, &error))))
+}
+
+fn convert<'a>(
+    printed: Printed<'a>,
+    encoders: &Encoders,
+) -> Result<(Draft<'a>, Spellings), String> {
     let meanings = printed.meanings(encoders);
     let timestamp = printed.timestamp.map(|time| moment(time.get(), printed.offset.is_some()));
     let timestamp = timestamp.transpose()?.flatten();
@@ -215,7 +221,7 @@ pub(super) fn record<'a>(
         value: value.map(Cow::Owned),
         timestamp,
         headers: headers?,
-        ignored_edit,
+        is_copy: printed.offset.is_some(),
         possible_changes: Vec::new(),
         meanings,
     };
@@ -224,7 +230,7 @@ pub(super) fn record<'a>(
 
 /// The former schemas of the parts of a line that are encoded anew.
 pub fn spellings_of_line(line: &[u8], encoders: &Encoders) -> Result<Spellings, String> {
-    record(line, encoders).map(|(_, spellings)| spellings)
+    convert(parse(line)?, encoders).map(|(_, spellings)| spellings)
 }
 
 fn spelling(
@@ -405,9 +411,8 @@ mod tests {
     }
 
     #[test]
-    fn exact_bytes_override_an_edit_with_a_warning() {
-        let warning =
-            |line: &str| record(line.as_bytes(), &Encoders::default()).unwrap().0.ignored_edit;
+    fn edit_that_exact_bytes_would_override_is_refused() {
+        let refusal = |line: &str| record(line.as_bytes(), &Encoders::default()).err();
         for (line, expected) in [
             (r#"{"offset":1,"value":null,"value_base64":"/w=="}"#, "value_base64 disagree"),
             (r#"{"value":"","key":"a\ufffd","key_base64":"/w=="}"#, "key_base64 disagree"),
@@ -417,9 +422,8 @@ mod tests {
             ),
             (r#"{"offset":1,"value":"","headers_base64":[["h","/w=="]]}"#, "make the same edit"),
         ] {
-            assert!(warning(line).unwrap().contains(expected), "{line}");
+            assert!(refusal(line).unwrap().contains(expected), "{line}");
         }
-        check(r#"{"offset":1,"value":"","value_base64":"/w=="}"#, None, Some(b"\xFF"));
-        assert_eq!(warning(r#"{"value":"","headers_base64":[["h","/w=="]]}"#), None);
+        assert_eq!(refusal(r#"{"value":"","headers_base64":[["h","/w=="]]}"#), None);
     }
 }

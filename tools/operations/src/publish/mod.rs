@@ -5,6 +5,7 @@
 //! before it sends the first, and reports the outcome of each.
 
 mod body;
+mod body_check;
 mod check;
 mod delivery;
 mod draft;
@@ -19,6 +20,7 @@ mod reencoded;
 mod refusal;
 mod republish;
 mod sample;
+mod schema_check;
 mod schemas;
 mod shape;
 mod table;
@@ -29,14 +31,15 @@ pub use delivery::{FailedLines, Publication, Published, StoredRecords};
 pub use draft::{Draft, Header, Meanings};
 pub use encoding::{EncoderCache, Encoders, SchemaOptions, Spellings};
 pub use fields::FieldPath;
-pub use format_warnings::{SAMPLE_LINES, warning_about_lines};
+pub use format_warnings::{SAMPLE_LINES, check_lines, warning_about_lines};
 pub use json::spellings_of_line;
 pub use keys::missed_key;
 pub use plain::{PlainParts, UnusedSubject};
 pub use publisher::Publisher;
 pub use refusal::{invalid_index, own_refusal};
 pub(crate) use republish::REPUBLISHED_MAX;
-pub use republish::{Republished, republish, republish_as_jobs};
+pub use republish::{CopyKind, CopyRequest, Republished, republish};
+pub use schema_check::SchemaCheck;
 pub use schemas::{CopyCheck, missing_schema};
 pub use shape::{Format, KeySource, LineFormat, separator};
 pub use table::{CsvTable, JsonRow};

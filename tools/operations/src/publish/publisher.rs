@@ -11,11 +11,13 @@ use std::time::Duration;
 use thalweg_client::{Client, Delivered, Producer, TopicId};
 
 use super::body::Body;
+use super::body_check::check_body;
 use super::check::TopicRules;
 use super::delivery::{Publication, deliver};
 use super::draft::Draft;
 use super::keys::SearchTime;
 use super::sample::KeySamples;
+use super::schema_check::{SchemaCheck, SubjectCache};
 use super::schemas::CopyCheck;
 use super::shape::LineFormat;
 use crate::Failure;
@@ -42,6 +44,7 @@ pub struct Publisher {
     idle: Mutex<VecDeque<(Purpose, Producer)>>,
     search_time: SearchTime,
     key_samples: KeySamples,
+    subjects: SubjectCache,
 }
 
 /// The requests that a producer suits. A producer remembers its topic, so a topic that was replaced
@@ -73,8 +76,11 @@ impl Publisher {
     ) -> Result<Publication, Failure> {
         shape.check()?;
         let rules = TopicRules::fetch(client, shape).await?;
-        let purpose = Purpose::new(rules, rules.check_all(shape, body).await?);
-        let of_schemas = shape.encoders.context_warnings(client, &shape.topic).await;
+        let schemas = SchemaCheck::new(client, shape, rules).sharing(&self.subjects);
+        let checked = check_body(body, shape, rules, schemas).await?;
+        let purpose = Purpose::new(rules, checked.result);
+        let mut of_schemas = checked.warnings;
+        of_schemas.extend(shape.encoders.context_warnings(client, &shape.topic).await);
         let producer = self.take(client, purpose).await?;
         let copy_check =
             CopyCheck::new(client, shape, rules).sharing(&self.search_time, &self.key_samples);

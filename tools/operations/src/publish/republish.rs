@@ -12,6 +12,7 @@ use thalweg_registry_client::Decoder;
 use super::check::TopicRules;
 use super::draft::{Draft, Meanings};
 use super::publisher::Publisher;
+use super::schema_check::SchemaCheck;
 use super::schemas::CopyCheck;
 use super::shape::LineFormat;
 use crate::read::{self, Encoding, RecordAddress};
@@ -24,10 +25,23 @@ pub(crate) const REPUBLISHED_MAX: usize = 500;
 const LETTER_HEADERS: &str = "__dlq.errors.";
 
 /// The meaning of the copies.
-#[derive(Clone, Copy)]
-enum CopyKind {
+#[derive(Clone, Copy, Debug)]
+pub enum CopyKind {
     Record,
+    /// Dead letters become jobs: in the order of their jobs, without their delays, and without the
+    /// headers that the queue has added.
     Job,
+}
+
+/// The records to copy.
+#[derive(Clone, Copy, Debug)]
+pub struct CopyRequest<'a> {
+    pub source: &'a str,
+    pub places: &'a [RecordAddress],
+    pub target: &'a str,
+    pub kind: CopyKind,
+    /// As in [`LineFormat`].
+    pub skips_schema_check: bool,
 }
 
 impl CopyKind {
@@ -64,33 +78,17 @@ pub struct Republished {
 pub fn republish<'a>(
     client: &'a Client,
     publisher: &'a Publisher,
-    source: &'a str,
-    places: &'a [RecordAddress],
-    target: &'a str,
+    request: CopyRequest<'a>,
 ) -> BoxFuture<'a, Result<Warned<Vec<Republished>>, Failure>> {
-    Box::pin(copy(client, publisher, source, places, target, CopyKind::Record))
-}
-
-/// Like [`republish`] for dead letters, but in the order of their jobs, without their delays, and
-/// without the headers that the queue has added.
-pub fn republish_as_jobs<'a>(
-    client: &'a Client,
-    publisher: &'a Publisher,
-    source: &'a str,
-    places: &'a [RecordAddress],
-    target: &'a str,
-) -> BoxFuture<'a, Result<Warned<Vec<Republished>>, Failure>> {
-    Box::pin(copy(client, publisher, source, places, target, CopyKind::Job))
+    Box::pin(copy(client, publisher, request))
 }
 
 async fn copy(
     client: &Client,
     publisher: &Publisher,
-    source: &str,
-    places: &[RecordAddress],
-    target: &str,
-    kind: CopyKind,
+    request: CopyRequest<'_>,
 ) -> Result<Warned<Vec<Republished>>, Failure> {
+    let CopyRequest { source, places, target, kind, skips_schema_check } = request;
     let places: BTreeSet<RecordAddress> = places.iter().copied().collect();
     if !(1..=REPUBLISHED_MAX).contains(&places.len()) {
         return Err(Failure::usage(format!(
@@ -99,12 +97,13 @@ async fn copy(
             values::grouped(places.len())
         )));
     }
-    let shape = LineFormat::new(target);
+    let shape = LineFormat { skips_schema_check, ..LineFormat::new(target) };
     let rules = TopicRules::fetch(client, &shape).await?;
     let source_partitions = client.admin().describe_topic_metadata(source).await?.partitions.len();
     let read = |place: RecordAddress| {
         read::record(client, source, place.partition, place.offset, Isolation::ReadCommitted)
     };
+    let mut schemas = SchemaCheck::new(client, &shape, rules);
     let decoder = Decoder::of_cluster(client.admin());
     let kept =
         |place: RecordAddress| (rules.partitions == source_partitions).then_some(place.partition);
@@ -121,6 +120,8 @@ async fn copy(
             for warning in copy_check.warnings(&draft, kept(place)).await {
                 warnings.push(format!("{place}: {warning}"));
             }
+            let of_schemas = schemas.check(&shape, &draft).await?;
+            warnings.extend(of_schemas.iter().map(|warning| format!("{place}: {warning}")));
             Ok::<_, Failure>(kind.rank(&record))
         };
         let rank = check.await.map_err(|failure| {
@@ -175,6 +176,7 @@ fn draft(record: &ConsumedRecord) -> Result<Draft<'_>, Failure> {
         // The producer gives the current time to a record without a timestamp.
         timestamp: (record.timestamp.get() >= 0).then_some(record.timestamp),
         headers,
+        is_copy: true,
         ..Draft::default()
     })
 }

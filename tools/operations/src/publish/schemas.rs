@@ -1,22 +1,21 @@
 //! Notices a record without a schema on its way into a topic whose consumers expect schemas,
-//! and a copy whose schema id has another meaning in its new topic.
+//! and a copy that may change or miss other records.
 
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use thalweg_client::Client;
 use thalweg_registry_client::{
-    DecodeError, Decoded, Decoder, KEY_SCHEMA_HEADER, SchemaId, VALUE_SCHEMA_HEADER,
-    may_be_coincidence, schema_id,
+    DecodeError, Decoder, KEY_SCHEMA_HEADER, SchemaId, VALUE_SCHEMA_HEADER, may_be_coincidence,
+    schema_id,
 };
 
 use super::check::TopicRules;
-use super::draft::{Draft, Meaning};
+use super::draft::Draft;
 use super::keys::{KeyCheck, SearchTime};
 use super::sample::KeySamples;
 use super::shape::LineFormat;
 use crate::read::{ReadRequest, newest};
-use crate::values::printable;
 
 /// The number of records that are looked at, so that a few plain records do not hide the others.
 const SAMPLE_COUNT: usize = 20;
@@ -71,12 +70,9 @@ fn lacking<'a>(new: Option<&[u8]>, stored: impl Iterator<Item = &'a [u8]>) -> Op
     stored.filter(|bytes| !may_be_coincidence(bytes)).find_map(schema_id)
 }
 
-/// Decodes copied bytes as the readers of their new topic will. Another cluster or context may have
-/// another schema under the same id. Also notices a key that may miss its earlier records.
+/// Notices a copy that a new encoding may have changed, and a key that may miss its earlier records.
 #[derive(Debug)]
 pub struct CopyCheck {
-    decoder: Decoder,
-    has_warned: bool,
     /// The most possible changes of one record so far. A change of every key must not hide the
     /// other changes.
     named_changes: usize,
@@ -87,14 +83,7 @@ pub struct CopyCheck {
 
 impl CopyCheck {
     pub fn new(client: &Client, shape: &LineFormat, rules: TopicRules) -> Self {
-        let decoder = Decoder::of_cluster(client.admin()).for_topic(&shape.topic);
-        Self {
-            decoder,
-            has_warned: false,
-            named_changes: 0,
-            rules: Some(rules),
-            keys: KeyCheck::new(client, shape, rules),
-        }
+        Self { named_changes: 0, rules: Some(rules), keys: KeyCheck::new(client, shape, rules) }
     }
 
     pub(super) fn sharing(self, time: &SearchTime, samples: &KeySamples) -> Self {
@@ -114,7 +103,6 @@ impl CopyCheck {
     /// Gives each kind of warning only once. `kept` is the partition that the record keeps.
     pub async fn warnings(&mut self, draft: &Draft<'_>, kept: Option<i32>) -> Vec<String> {
         let mut warnings = Vec::new();
-        warnings.extend(self.meaning_warning(draft).await);
         if draft.possible_changes.len() > self.named_changes {
             self.named_changes = draft.possible_changes.len();
             warnings.push(format!(
@@ -132,52 +120,6 @@ impl CopyCheck {
         }
         warnings
     }
-
-    /// Warns only of the first draft whose meaning changes.
-    async fn meaning_warning(&mut self, draft: &Draft<'_>) -> Option<String> {
-        if self.has_warned || (draft.meanings.key.is_none() && draft.meanings.value.is_none()) {
-            return None;
-        }
-        let change = self.change(draft).await?;
-        self.has_warned = true;
-        Some(format!("{}; later records are not checked", printable(&change)))
-    }
-
-    fn change<'a>(&'a self, draft: &'a Draft<'a>) -> BoxFuture<'a, Option<String>> {
-        let headers = [KEY_SCHEMA_HEADER, VALUE_SCHEMA_HEADER].map(|name| draft.header(name));
-        let key = draft.key.as_deref();
-        let value = draft.value.as_deref();
-        let before = &draft.meanings;
-        Box::pin(async move {
-            let decoder = self.decoder.clone().in_form(before.form());
-            let after = decoder.key_and_value(key, value, headers).await;
-            change_of_part("value", before.value.as_ref(), after.value.as_ref())
-                .or_else(|| change_of_part("key", before.key.as_ref(), after.key.as_ref()))
-        })
-    }
-}
-
-fn change_of_part(part: &str, before: Option<&Meaning>, after: Option<&Decoded>) -> Option<String> {
-    const ADVICE: &str = "unless its readers use another registry, import the schemas first, or \
-                          encode the records anew";
-    let before = before?;
-    let Some(after) = after else {
-        return Some(format!("the {part} has no fitting schema in the target topic; {ADVICE}"));
-    };
-    if let Err(error) = &after.json {
-        return Some(match error {
-            DecodeError::Unavailable { .. } | DecodeError::Missing { concerns_setup: true, .. } => {
-                format!("the meaning of the {part} in the target topic is unknown: {error}")
-            }
-            _ => format!("the {part} cannot be decoded in the target topic: {error}; {ADVICE}"),
-        });
-    }
-    (Meaning::of(after).as_ref() != Some(before)).then(|| {
-        format!(
-            "schema {} gives the {part} another meaning in the target topic; {ADVICE}",
-            after.schema
-        )
-    })
 }
 
 #[cfg(test)]

@@ -4,9 +4,9 @@
 //! schema gives it a type, later.
 //!
 //! A first column without a name, as pandas and R write it, is named `column_1`. Empty columns
-//! without a name are left out. A repeated heading is skipped with a warning. A number or date in
-//! the heading, a row that begins with `Total`, and a first row that may hold units are used
-//! with a warning.
+//! without a name are left out. A repeated heading is skipped with a warning. A heading with a
+//! number or a date is refused, unless those are periods or count the columns. Such a heading, a
+//! row that begins with `Total`, and a first row that may hold units are used with a warning.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -23,6 +23,8 @@ use crate::values;
 const FIRST_COLUMN: &str = "column_1";
 
 const NO_HEADING: &str = "if the table has no heading, name its columns with `--csv-columns`";
+
+const HEADING_HINT: &str = "if it is the heading, repeat its names in `--csv-columns`, and skip it with `--csv-skip-lines`";
 
 const UNITS_WARNING: &str = "has only words where the next row has numbers, and becomes a record, too; \
     if it holds units, remove it";
@@ -78,9 +80,17 @@ impl<R: BufRead> CsvTable<R> {
                 let problem = format!("the heading has two columns named {name:?}; {NO_HEADING}");
                 return Err(with_hint(invalid(line, &problem), LAYOUT_HINT));
             }
-            warnings.extend(names.iter().find(|name| is_data(name)).map(|name| {
-                format!("line {line} is taken for the heading, although it has the cell {name:?}; {NO_HEADING}")
-            }));
+            if let Some(name) = names.iter().find(|name| is_data(name)) {
+                if !may_be_heading(&names) {
+                    let problem = format!(
+                        "the heading has the cell {name:?}, so it seems to be a row; {NO_HEADING}"
+                    );
+                    return Err(with_hint(invalid(line, &problem), HEADING_HINT));
+                }
+                warnings.push(format!(
+                    "line {line} is taken for the heading, although it has the cell {name:?}; {NO_HEADING}"
+                ));
+            }
         }
         Ok(Self {
             may_have_other_separator: names.len() == 1 && options.separator.is_none(),
@@ -274,6 +284,22 @@ fn names(heading: &[String]) -> Vec<String> {
 pub(super) fn repeated(names: &[String]) -> Option<&str> {
     let mut seen = BTreeSet::new();
     names.iter().map(|name| name.trim()).find(|name| !name.is_empty() && !seen.insert(*name))
+}
+
+/// Whether the numbers and dates in a row are those of a pivot table, or count the columns as
+/// pandas does.
+fn may_be_heading(names: &[String]) -> bool {
+    let data: Vec<&String> = names.iter().filter(|name| is_data(name)).collect();
+    let is_series = data.len() > 1;
+    let counts_from = |first: usize| {
+        is_series
+            && data.iter().zip(first..).all(|(cell, number)| cell.parse::<usize>() == Ok(number))
+    };
+    let is_year = |cell: &str| cell.parse().is_ok_and(|year: u16| (1900..2200).contains(&year));
+    let has_years = data.iter().all(|cell| is_year(cell));
+    let has_dates = is_series && !data.iter().any(|cell| is_number(cell));
+    let has_label = names.first().is_some_and(|name| !is_data(name));
+    counts_from(0) || (has_label && (has_years || has_dates || counts_from(1)))
 }
 
 fn is_data(cell: &str) -> bool {

@@ -114,37 +114,53 @@ fn copy_neither_drops_an_edit_nor_changes_a_time() {
     line["value"] = json!(r#"{"id":1,"at":5000}"#);
     line["value_schema"]["times"][".at"] = json!("timestamp-micros");
     site.run("topic create exact -p 1").good();
-    let warned = site.run_with("produce exact --format json", &line.to_string()).good().stderr;
-    assert!(warned.contains("warning: ") && warned.contains("was edited"), "{warned}");
-    assert_eq!(site.json("consume exact")["value_base64"], line["value_base64"]);
+    site.run_with("produce exact --format json", &line.to_string())
+        .failed(1, &["line 1", "was edited", "`--value-schema`"]);
+    site.http()
+        .post("/v1/topics/exact/records?format=json", "application/x-ndjson", line.to_string())
+        .failed(400, &["was edited", "nothing was stored"]);
+    assert_eq!(site.broker.records("exact"), 0);
     site.run_with(encode, &line.to_string()).good();
     assert_eq!(site.json("consume copy")["value"], line["value"]);
 }
 
 #[test]
-fn copy_warns_if_its_id_names_another_schema() {
+fn copy_whose_id_names_another_schema_needs_consent() {
     let site = Site::with_orders();
     site.run("topic create weights -p 1").good();
     site.import(":.eu:weights-value", 1, r#""long""#);
     site.run_with("produce weights --value-schema :.eu:weights-value", "7").good();
     let printed = site.run("consume weights --format json").good().stdout;
-    for (topic, warns) in [("orders", true), ("weights", false)] {
-        let path = format!("/v1/topics/{topic}/records?format=json");
-        for text in [
-            site.run_with(&format!("produce {topic} --format json"), &printed).good().stderr,
-            site.run(&format!("republish weights 0/0 --to {topic}")).good().stderr,
-            site.http().post(&path, "application/x-ndjson", &printed).good().text(),
-        ] {
-            assert_eq!(text.contains("in the target topic"), warns, "{text}");
+    let produce = |to: &str| site.run_with(&format!("produce {to} --format json"), &printed);
+    let republish = |to: &str| site.run(&format!("republish weights 0/0 --to {to}"));
+    let post = |topic: &str, query: &str| {
+        let path = format!("/v1/topics/{topic}/records?format=json{query}");
+        site.http().post(&path, "application/x-ndjson", &printed)
+    };
+    let fields = [("record", "0/0"), ("to", "orders"), ("yes", "true")];
+    let form = |fields| site.http().form("/topics/weights/republish", fields);
+    produce("orders").failed(1, &["another meaning", "--yes"]);
+    republish("orders").failed(1, &["another meaning", "--yes"]);
+    post("orders", "").failed(409, &["another meaning", "yes=true"]);
+    form(&fields[..2]).failed(409, &["another meaning", "republish-yes"]);
+    assert_eq!(site.broker.records("orders"), 0);
+
+    for to in ["orders --yes", "weights"] {
+        for ran in [produce(to), republish(to)] {
+            assert!(!ran.good().stderr.contains("warning"), "{to}");
         }
     }
+    post("weights", "").good();
+    post("orders", "&yes=true").good();
+    form(&fields).good();
+    assert_eq!(site.broker.records("orders"), 4);
 }
 
 #[test]
 fn key_from_a_field_keeps_its_quotation_marks() {
     let site = Site::with_orders();
     site.add("orders-key", r#""string""#).good();
-    site.run_with("produce orders --key-schema orders-key -k id", r#"{"id":"\"q\""}"#).good();
+    site.run_with("produce orders --key-schema orders-key -k id --yes", r#"{"id":"\"q\""}"#).good();
     assert_eq!(site.json("consume orders")["key"], r#""\"q\"""#);
 }
 
@@ -185,12 +201,12 @@ fn live_keys_in_another_encoding_are_named() {
     let produce =
         |options: &str| site.run_with(&format!("produce table {options}"), "1").good().stderr;
     produce("--key 1 --key-schema table-key");
-    assert!(produce("--key 1").contains(WARNING));
+    assert!(produce("--key 1 --yes").contains(WARNING));
     let path = "/v1/topics/table/records?format=key&key_schema=table-key";
     assert!(site.http().post(path, "text/plain", "1").good().text().contains(WARNING));
-    // A plain key still gets the suggestion of its subject.
+    // A plain tombstone still gets the suggestion of its subject.
     let is_other = |line: &str| line.contains("warning") && !line.contains("subject table-key");
-    assert!(!produce("--key 1").lines().any(is_other));
+    assert!(!produce("--key 1 --yes").lines().any(is_other));
     assert!(!produce("--format key").lines().any(is_other));
     assert!(produce("--format key").contains("deleted already"));
 }
@@ -226,7 +242,7 @@ fn writer_is_told_that_keys_were_not_sampled() {
     secured.run("topic create table -p 1 -c cleanup.policy=compact").good();
     secured.add("ada", "--write table --write plain");
     secured.run("schema add table-key key.avsc").good();
-    let plain = "produce table --file line --format json";
+    let plain = "produce table --file line --format json --yes";
     let encoded = format!("{plain} --key-schema table-key");
     secured.run(&encoded).good();
     assert!(secured.run_as("ada", plain).good().stderr.contains("not checked how topic table"));
@@ -237,7 +253,7 @@ fn writer_is_told_that_keys_were_not_sampled() {
     let password = std::fs::read_to_string(secured.path("ada.password")).unwrap();
     let http = secured.https().basic("ada", password.trim());
     for (topic, warns) in [("table", true), ("plain", false)] {
-        let path = format!("/v1/topics/{topic}/records?key=a");
+        let path = format!("/v1/topics/{topic}/records?key=a&yes=true");
         let text = http.post(&path, "text/plain", "x").good().text();
         assert_eq!(text.contains("not checked how topic"), warns, "{text}");
     }
@@ -249,7 +265,7 @@ fn partial_sample_is_named_once_if_keys_have_schemas() {
     site.run("topic create table plain -p 1 -c cleanup.policy=compact").good();
     site.add("number", r#""long""#).good();
     let warnings = |options: &str| {
-        let ran = site.run_with(&format!("produce {options} --key 1"), &"x\n".repeat(150));
+        let ran = site.run_with(&format!("produce {options} --key 1 --yes"), &"x\n".repeat(150));
         ran.good().stderr.matches("only the oldest and newest keys").count()
     };
     for expected in [0, 0, 1] {
@@ -381,7 +397,7 @@ fn keys_are_looked_up_in_their_partition() {
     let many = produce("--format json --partition 0", &lines(Value::Null));
     assert!(many.contains("it was not checked whether"), "{many}");
     let both = [lines(json!("x")), lines(Value::Null)].join("\n");
-    assert!(!produce("--format json", &both).contains("not checked"));
+    assert!(!produce("--format json --yes", &both).contains("not checked"));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Topics that demand their schema, as the command line, HTTP and the console show them.
 
 use serde_json::json;
-use thalweg_harness::{Broker, run, thalweg, until_blocking};
+use thalweg_harness::{Broker, run, thalweg};
 
 use super::{Site, order};
 use crate::cli::access::Secured;
@@ -83,11 +83,8 @@ fn refused_line_gets_one_hint() {
     assert!(!refused.contains("consumers may fail"), "{refused}");
 
     site.run("topic alter orders -c schema.validation.action=count").good();
-    // The command does not wait for a slow registry.
-    until_blocking("a stored line gets the suggestion", || {
-        let stderr = site.run_with("produce orders", "plain").good().stderr;
-        stderr.contains("`--value-schema orders-value`").then_some(()).ok_or(stderr)
-    });
+    let stderr = site.run_with("produce orders", "plain").good().stderr;
+    assert!(stderr.contains("`--value-schema orders-value`"), "{stderr}");
 }
 
 /// The refusal arrives while later lines are still being sent, and fails those lines, too.
@@ -104,7 +101,7 @@ fn refused_transaction_names_the_invalid_line() {
 }
 
 #[test]
-fn subject_is_suggested_without_validation() {
+fn forgotten_schema_is_refused_without_validation() {
     let site = Site::with_orders();
     site.run("topic create plain orders-eu -p 1").good();
     site.add("orders-eu-key", r#""long""#).good();
@@ -112,14 +109,30 @@ fn subject_is_suggested_without_validation() {
         ("orders", "`--value-schema orders-value`"),
         ("orders-eu --key 1", "`--key-schema orders-eu-key`"),
     ] {
-        // The command does not wait for a slow registry.
-        until_blocking(hint, || {
-            let ran = site.run_with(&format!("produce {arguments}"), "1\n2").good();
-            assert_eq!(ran.stdout, "");
-            (ran.stderr.matches(hint).count() == 1).then_some(()).ok_or(ran.stderr)
-        });
+        site.run_with(
+            &format!("produce {arguments}"),
+            "1
+2",
+        )
+        .failed(1, &["nothing was sent", hint, "--yes"]);
     }
-    for command in ["produce plain", "produce orders-eu", ENCODE] {
+    let post = |query: &str| {
+        site.http().post(&format!("/v1/topics/orders/records?{query}"), "application/json", "{}")
+    };
+    post("").failed(409, &["nothing was stored", "`value_schema=orders-value`"]);
+    assert_eq!(site.broker.records("orders"), 0);
+    post("yes=true").good();
+    post("format=bytes").good();
+    let printed = site.run("consume orders --format json").good().stdout;
+    let copied = site.run_with("produce orders --format json", &printed).good().stderr;
+    assert_eq!(copied.matches("has no schema").count(), 1, "{copied}");
+    for command in [
+        "produce plain",
+        "produce orders-eu",
+        ENCODE,
+        "produce orders --yes",
+        "produce orders --format bytes",
+    ] {
         let stderr = site.run_with(command, "{\"id\":1}").good().stderr;
         assert!(!stderr.contains("warning"), "{command}: {stderr}");
     }
@@ -155,7 +168,7 @@ fn writer_is_checked_and_named_without_rights_on_schemas() {
 #[test]
 fn restored_topic_keeps_its_records_and_its_validation() {
     let mut site = Site::with_orders();
-    site.run_with("produce orders", "older").good();
+    site.run_with("produce orders --yes", "older").good();
     site.run(&format!("topic alter orders {VALIDATE}")).good();
     site.run("backup create backup --topic orders").good();
     let restore = ["backup", "restore", "backup", "--data-dir", "restored"];

@@ -104,7 +104,9 @@ fn malformed_row_is_named() {
 #[test]
 fn suspicious_rows_get_a_warning() {
     for (text, count, expected) in [
-        ("1001,Ann\n1002,Bob\n", 1, "line 1 is taken for the heading"),
+        ("country,2023,2024\nUK,1,2\n", 1, "line 1 is taken for the heading"),
+        ("site,2030-01-31,2030-02-28\nA,1,2\n", 1, "line 1 is taken for the heading"),
+        (",0,1\n0,a,b\n", 1, "line 1 is taken for the heading"),
         ("a,b\n1,2\na,b\n3,4\na,b\n", 2, "line 3 repeats the heading"),
         ("a,b\nx,2\nTotal,2\n", 2, "line 3 seems to hold totals"),
         ("site,depth\n,m\nA,1.5\nB,2\n", 3, "line 2 has only words where the next"),
@@ -113,6 +115,14 @@ fn suspicious_rows_get_a_warning() {
     ] {
         let rows = rows(text);
         assert!(rows.len() == count + 1 && rows[count].starts_with(expected), "{rows:?}");
+    }
+}
+
+#[test]
+fn row_is_not_taken_for_the_heading() {
+    for text in ["1001,Ann\n1002,Bob\n", "Ann,30\nBob,25\n", "Ann,2030-01-31\n", "1,2\n3,4\n"] {
+        let error = read(text, &CsvOptions::default()).unwrap_err();
+        assert!(error.contains("seems to be a row"), "{text:?}: {error}");
     }
 }
 

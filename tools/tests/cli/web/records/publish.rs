@@ -217,17 +217,36 @@ fn several_records_in_one_are_stored_with_a_warning() {
 }
 
 #[test]
-fn lines_of_keys_or_of_one_document_get_a_warning() {
+fn lines_of_keys_get_a_warning() {
     let api = Api::start(1);
     let warning = |query, body| {
         api.publish(query, "text/plain", body).good().json()["warnings"][0].to_string()
     };
     assert!(warning("format=key", "a\nb\n").contains("`lines=true`"));
-    assert!(warning("lines=true", "[{\"a\":1},\n{\"a\":2}]").contains("spans several lines"));
     assert_eq!(
         [warning("format=key", "a\n"), warning("format=key&lines=true", "a\nb\n")],
         ["null"; 2]
     );
+}
+
+#[test]
+fn misdivided_input_is_refused_before_its_first_record() {
+    let api = Api::start(1);
+    api.broker.run(&["topic", "create", "input"]).good();
+    let produce = |options: &[&str], input: &str| {
+        api.broker.run_with(&[&["produce", "input"], options].concat(), input.as_bytes())
+    };
+    let document = "{\n  \"a\": 1\n}\n";
+    let table = "1001,Ann\n1002,Bob\n";
+    produce(&[], document).failed(1, &["spans several lines", "`--format bytes`"]);
+    produce(&["--format", "csv"], table).failed(1, &["line 1", "`--csv-columns`"]);
+    api.publish("lines=true", "text/plain", document).failed(400, &["`format=bytes`"]);
+    api.publish("format=csv", "text/csv", table).failed(400, &["`csv_columns`"]);
+    assert_eq!(api.broker.records("input"), 0);
+
+    produce(&["--format", "bytes"], document).good();
+    produce(&["--format", "csv", "--csv-columns", "id,name"], table).good();
+    assert_eq!(api.broker.records("input"), 5);
 }
 
 #[test]

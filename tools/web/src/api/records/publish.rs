@@ -73,6 +73,10 @@ pub(super) struct PublishQuery {
     /// With `format=json`, publish each record to the partition that it names.
     #[serde(default)]
     keep_partitions: bool,
+    /// Publish records without a schema although the topic has a subject, and copies whose schema
+    /// ids name other schemas here.
+    #[serde(default)]
+    yes: bool,
 }
 
 impl PublishQuery {
@@ -112,6 +116,7 @@ impl PublishQuery {
             partition: self.partition,
             keeps_partitions: self.keep_partitions,
             encoders: Encoders::default(),
+            skips_schema_check: self.yes || self.format == Some(Format::Bytes),
         })
     }
 
@@ -161,7 +166,7 @@ pub(super) async fn publish(
     // `raw` lives until the response, so that a converted body still counts against the memory for
     // bodies.
     let body = Body::new(&raw.bytes, content, has_lines)?;
-    let format_warning = body.format_warning(&shape, media_type);
+    let format_warning = body.check_format(&shape, media_type)?;
     if !has_lines && shape.format == Format::Value {
         // Empty lines may be skipped, but an empty body is a value.
         shape.format = Format::Bytes;

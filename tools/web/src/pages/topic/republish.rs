@@ -3,7 +3,8 @@
 use axum::response::{Html, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
-use thalweg_operations::publish::{Publisher, Republished, republish};
+use thalweg_operations::FailureKind;
+use thalweg_operations::publish::{CopyKind, CopyRequest, Publisher, Republished, republish};
 use thalweg_operations::read::RecordAddress;
 use thalweg_operations::values;
 
@@ -28,6 +29,8 @@ pub(super) fn routes() -> Vec<Route> {
 struct Selected {
     record: Vec<String>,
     to: String,
+    /// Present if the user accepts that schema ids name other schemas in the target.
+    yes: Option<String>,
 }
 
 impl Selected {
@@ -84,7 +87,15 @@ async fn publish(
     let places = selected.places()?;
     let target = selected.to.trim();
     let publisher = caller.cached::<Publisher>();
-    let copies = republish(caller.client(), &publisher, &topic, &places, target).await;
+    let request = CopyRequest {
+        source: &topic,
+        places: &places,
+        target,
+        kind: CopyKind::Record,
+        skips_schema_check: selected.yes.is_some(),
+    };
+    let copies = republish(caller.client(), &publisher, request).await;
+    let needs_consent = copies.as_ref().is_err_and(|it| it.kind() == FailureKind::Conflict);
     let copies = copies.map_err(HttpError::from);
     let body = html! {
         @match &copies {
@@ -97,6 +108,9 @@ async fn publish(
                     (form::error(Some(error)))
                     @for place in &places {
                         label.check { input type="checkbox" name="record" value=(place) checked; (place) }
+                    }
+                    @if needs_consent {
+                        label.check { input #republish-yes type="checkbox" name="yes" value="true"; "Publish them nevertheless" }
                     }
                     (controls(target))
                 }
