@@ -16,7 +16,13 @@
 //!     trusted     -> Jumped : the clock leaves the reference
 //!     Jumped      -> trusted: the clock returns to the reference
 //!     Jumped, Unconfirmed -> trusted: each step lasts 24 hours, or an operator confirms the clock
+//!     Unconfirmed -> LongStop: there is no other broker, and the stop seems longer than four days
+//!     LongStop    -> trusted: the clock is corrected or confirmed, has waited, or a disk is full
 //! ```
+//!
+//! A single broker cannot tell a long stop from a clock that was set ahead during the stop. So it
+//! trusts the length of a night or a long weekend at once, that of a holiday after an hour of
+//! running, and any longer time after 24 hours of running.
 //!
 //! | state | things expire by |
 //! |---|---|
@@ -47,7 +53,7 @@ use std::time::Duration;
 use thalweg_protocol::TimestampMs;
 
 pub use self::steps::StoredStep;
-use self::steps::{DIFFERENCE_MAX_MS, Steps, is_small};
+use self::steps::{DIFFERENCE_MAX_MS, Steps, WAIT, is_small};
 use crate::clock::Monotonic;
 
 /// Two clocks agree up to this difference, and a smaller step of a clock is no jump.
@@ -55,6 +61,20 @@ pub const CLOCK_DIFFERENCE_MAX: Duration = Duration::from_millis(DIFFERENCE_MAX_
 
 /// The time after which the stored reference is replaced, although nothing else has changed.
 const STORE_INTERVAL_MS: i64 = 10 * 60 * 1_000;
+
+/// The growth of a wait that is stored, so that short runs add up.
+const STORED_WAIT_STEP: Duration = Duration::from_mins(1);
+
+const DAY_MS: i64 = 24 * 60 * 60 * 1_000;
+
+/// The longest stop that needs no witness: a long weekend.
+const SHORT_STOP_MS_MAX: i64 = 4 * DAY_MS;
+
+/// The longest stop that counts as a holiday.
+const HOLIDAY_MS_MAX: i64 = 28 * DAY_MS;
+
+/// The running time after which a holiday is trusted. NTP corrects a clock within minutes.
+const HOLIDAY_WAIT: Duration = Duration::from_hours(1);
 
 /// Both clocks of this broker at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,6 +161,8 @@ pub enum ClockDistrust {
     Differs { ahead_ms: i64, brokers: usize },
     /// The clock has left the reference, and too few brokers have answered since.
     Jumped { ahead_ms: i64 },
+    /// The clock has advanced by more than a long weekend while the broker was stopped.
+    LongStop { ahead_ms: i64 },
 }
 
 impl ClockDistrust {
@@ -148,10 +170,20 @@ impl ClockDistrust {
     pub const fn size(self) -> Option<Duration> {
         match self {
             Self::Unconfirmed => None,
-            Self::Differs { ahead_ms, .. } | Self::Jumped { ahead_ms } => {
-                Some(Duration::from_millis(ahead_ms.unsigned_abs()))
-            }
+            Self::Differs { ahead_ms, .. }
+            | Self::Jumped { ahead_ms }
+            | Self::LongStop { ahead_ms } => Some(Duration::from_millis(ahead_ms.unsigned_abs())),
         }
+    }
+
+    /// Whether a holiday explains the clock.
+    pub const fn is_holiday(self) -> bool {
+        matches!(self, Self::LongStop { ahead_ms } if ahead_ms <= HOLIDAY_MS_MAX)
+    }
+
+    /// The running time after which a clock that nobody contradicts is accepted.
+    pub const fn wait(self) -> Duration {
+        if self.is_holiday() { HOLIDAY_WAIT } else { WAIT }
     }
 }
 
@@ -175,6 +207,11 @@ impl fmt::Display for ClockDistrust {
                 if ahead_ms > 0 { "ahead" } else { "back" },
                 seconds(ahead_ms),
             ),
+            Self::LongStop { ahead_ms } => write!(
+                f,
+                "the clock has advanced by {} days since this broker last ran",
+                ahead_ms / DAY_MS
+            ),
         }
     }
 }
@@ -184,9 +221,10 @@ impl fmt::Display for ClockDistrust {
 pub struct StoredClock {
     /// The reference when this was stored. The true time of the next start is not earlier.
     pub reference: TimestampMs,
-    /// How far the wall clock was ahead of the reference; 0 without a jump.
+    /// How far the wall clock was ahead of the reference; 0 without a jump. After a long stop it is
+    /// 0, too, so that the next start judges both stops together.
     pub jump_ms: i64,
-    /// The part of the 24 hours of the newest step that had passed.
+    /// The part of the wait of the newest step, or of a long stop, that had passed.
     pub waited: Duration,
     /// The other steps that wait, the oldest first. Without them, they wait with the newest step.
     pub earlier_steps: Vec<StoredStep>,
@@ -198,7 +236,7 @@ impl StoredClock {
         !is_small(current.jump_ms.saturating_sub(self.jump_ms))
             || !(-DIFFERENCE_MAX_MS..STORE_INTERVAL_MS)
                 .contains(&current.reference.since(self.reference))
-            || current.waited < self.waited
+            || current.waited.checked_sub(self.waited).is_none_or(|more| more >= STORED_WAIT_STEP)
     }
 }
 
@@ -247,6 +285,9 @@ pub(crate) struct ClockTrust {
     /// After a restart the reference lacks the downtime. A smaller lead of the wall clock counts as
     /// that downtime.
     downtime_ms_max: Option<i64>,
+    /// The running time since a stop whose length is not accepted yet. `None` if a jump ahead from
+    /// before the stop still waits.
+    since_stop: Option<Duration>,
     steps: Steps,
     observed: Monotonic,
 }
@@ -258,21 +299,25 @@ impl ClockTrust {
             witness: Witness::None,
             dissent: None,
             downtime_ms_max: None,
+            since_stop: None,
             steps: Steps::default(),
             observed: sample.now,
         }
     }
 
-    /// Continues from the state of an earlier process. A stop of any length is no jump, but time
+    /// Continues from the state of an earlier process. A short stop is no jump, but time
     /// never runs backwards, and a clock that had jumped ahead must have come back most of the way.
     pub(crate) fn restore(&mut self, stored: &StoredClock, sample: ClockSample) {
         *self = Self::new(sample);
         self.reference_ms = offset_ms(stored.reference, sample.now);
+        let further_ms = self.jump_ms(sample).saturating_sub(stored.jump_ms);
         if stored.jump_ms <= 0 {
-            self.downtime_ms_max = Some(i64::MAX);
-        } else if self.jump_ms(sample) < stored.jump_ms {
-            self.downtime_ms_max = Some(stored.jump_ms / 2);
-        } else {
+            self.downtime_ms_max = Some(SHORT_STOP_MS_MAX);
+            self.since_stop =
+                Some(if stored.jump_ms == 0 { stored.waited } else { Duration::ZERO });
+        } else if further_ms < 0 {
+            self.downtime_ms_max = Some(SHORT_STOP_MS_MAX.min(stored.jump_ms / 2));
+        } else if further_ms < SHORT_STOP_MS_MAX {
             // The jump stays untrusted, and the rest of the lead is the downtime.
             self.reference_ms = sample.offset_ms().saturating_sub(stored.jump_ms);
         }
@@ -286,8 +331,12 @@ impl ClockTrust {
         let jump_ms = self.jump_ms(sample);
         let mut earlier_steps = self.steps.stored(self.reference_ms);
         let newest = earlier_steps.pop();
+        let reference = sample.wall.plus(jump_ms.saturating_neg());
+        if let Some(waited) = self.waited_after_long_stop(sample) {
+            return StoredClock { reference, jump_ms: 0, waited, earlier_steps: Vec::new() };
+        }
         StoredClock {
-            reference: sample.wall.plus(jump_ms.saturating_neg()),
+            reference,
             jump_ms: if is_small(jump_ms) { 0 } else { jump_ms },
             waited: newest.map_or(Duration::ZERO, |step| step.waited),
             earlier_steps,
@@ -303,7 +352,16 @@ impl ClockTrust {
             return Some(ClockDistrust::Unconfirmed);
         }
         let ahead_ms = self.jump_ms(sample);
+        if self.waited_after_long_stop(sample).is_some() {
+            return Some(ClockDistrust::LongStop { ahead_ms });
+        }
         (!is_small(ahead_ms)).then_some(ClockDistrust::Jumped { ahead_ms })
+    }
+
+    /// `None` unless this broker is alone, and has not accepted its long stop yet.
+    fn waited_after_long_stop(&self, sample: ClockSample) -> Option<Duration> {
+        let is_long = self.witness == Witness::Own && self.jump_ms(sample) >= SHORT_STOP_MS_MAX;
+        self.since_stop.filter(|_| is_long)
     }
 
     /// The latest time that all witnesses have reached; `None` during a pause.
@@ -335,11 +393,25 @@ impl ClockTrust {
         let is_downtime = |max: i64| is_small(jump_ms) || (0..max).contains(&jump_ms);
         if self.downtime_ms_max.is_some_and(is_downtime) {
             self.downtime_ms_max = None;
+            self.since_stop = None;
             self.reference_ms = sample.offset_ms();
         } else if is_small(jump_ms - drift_ms) {
             self.reference_ms += drift_ms;
         }
-        self.adopt_lasting_steps(sample, sample.now.since(former));
+        let elapsed = sample.now.since(former);
+        match self.waited_after_long_stop(sample) {
+            Some(waited) => self.adopt_long_stop(sample, waited.saturating_add(elapsed)),
+            None => self.adopt_lasting_steps(sample, elapsed),
+        }
+    }
+
+    fn adopt_long_stop(&mut self, sample: ClockSample, waited: Duration) {
+        self.since_stop = Some(waited);
+        self.steps = Steps::default();
+        let stop = ClockDistrust::LongStop { ahead_ms: self.jump_ms(sample) };
+        if waited >= stop.wait() {
+            self.trust(sample.offset_ms(), Witness::Own);
+        }
     }
 
     fn adopt_lasting_steps(&mut self, sample: ClockSample, elapsed: Duration) {
@@ -413,7 +485,7 @@ impl ClockTrust {
         match self.distrust(sample) {
             None => Ok(false),
             Some(distrust @ ClockDistrust::Differs { .. }) => Err(distrust),
-            Some(ClockDistrust::Unconfirmed | ClockDistrust::Jumped { .. }) => {
+            Some(_) => {
                 self.trust(sample.offset_ms(), Witness::Own);
                 Ok(true)
             }
@@ -424,6 +496,7 @@ impl ClockTrust {
         self.reference_ms = offset_ms;
         self.witness = witness;
         self.downtime_ms_max = None;
+        self.since_stop = None;
         self.steps = Steps::default();
     }
 

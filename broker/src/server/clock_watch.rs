@@ -3,8 +3,8 @@
 //!
 //! A wrong clock would delete records too early. So a clock is
 //! [untrusted](thalweg_runtime::ClockDistrust) while it has jumped, differs from the other brokers,
-//! or is not confirmed yet. That delays expiry by age, or pauses it if no time is confirmed. Any
-//! other clock is *trusted*.
+//! is not confirmed yet, or has advanced far during a stop. That delays expiry by age, or pauses it
+//! if no time is confirmed. Any other clock is *trusted*.
 
 mod file;
 mod schedule;
@@ -17,7 +17,7 @@ use std::time::Duration;
 use thalweg_cluster::{ControllerService, read_clocks};
 use thalweg_metrics::HealthMetrics;
 use thalweg_problems::{ProblemKind, Readiness};
-use thalweg_protocol::{BrokerId, TimestampMs};
+use thalweg_protocol::BrokerId;
 use thalweg_runtime::{
     CLOCK_DIFFERENCE_MAX, Clock, ClockDistrust, GuardedClock, Monotonic, PeerTime, PeerTimes,
     run_blocking,
@@ -57,8 +57,8 @@ pub(super) struct ClockWatchOptions {
     pub(super) broker: BrokerId,
     pub(super) clock: Arc<GuardedClock>,
     pub(super) service: Arc<ControllerService>,
-    /// The first log directory.
-    pub(super) dir: Arc<LogDir>,
+    /// All log directories. The first has the stored state.
+    pub(super) dirs: Vec<Arc<LogDir>>,
     pub(super) readiness: Readiness,
     pub(super) metrics: Arc<HealthMetrics>,
 }
@@ -83,7 +83,7 @@ struct Report {
 impl Report {
     fn kind(self) -> ProblemKind {
         let is_small = self.distrust.size().is_some_and(|size| size <= HARMLESS_DIFFERENCE_MAX);
-        if is_small && !self.is_paused {
+        if (is_small || self.distrust.is_holiday()) && !self.is_paused {
             ProblemKind::ExpiryDelayed
         } else {
             ProblemKind::ExpiryPaused
@@ -103,7 +103,9 @@ impl Report {
 impl ClockWatch {
     /// Continues from the stored state. Blocks on the disk.
     pub(super) fn open(options: ClockWatchOptions) -> Self {
-        let file = ClockFile::open(Arc::clone(&options.dir));
+        let file = ClockFile::open(Arc::clone(
+            options.dirs.first().expect("a broker has a log directory"),
+        ));
         if let Some(stored) = file.stored() {
             options.clock.restore(&stored);
         }
@@ -133,16 +135,22 @@ impl ClockWatch {
 
     /// Asks the other brokers for their time at the start, before the state is saved again. Takes
     /// at most a second.
-    pub(super) async fn compare(&self) -> PeerTimes {
-        let times = self.read(|_| true).await;
-        self.options.clock.compared(&times);
-        times
+    pub(super) async fn compare(&self) {
+        self.options.clock.compared(&self.read(|_| true).await);
     }
 
-    /// Logs how long a single broker was stopped. Call it before the state is saved again.
-    pub(super) fn note_restart(&self) {
-        let Some(now) = self.options.clock.expiry_time() else { return };
-        log_long_stop(self.file.stored().map_or(now, |stored| stored.reference), now);
+    /// Accepts a long stop without its wait if producers are refused for lack of space, because the
+    /// records that have become due during the stop may be all that can free the disk.
+    fn end_wait_for_space(&self) {
+        let ClockWatchOptions { broker, clock, service, dirs, .. } = &self.options;
+        let Some(distrust @ ClockDistrust::LongStop { .. }) = clock.distrust() else { return };
+        let image = service.image();
+        let has_flood = image.space_stops(*broker).iter().any(|it| it.flooding_topic().is_some());
+        if (has_flood || dirs.iter().any(|dir| dir.is_full())) && clock.resume() == Ok(true) {
+            tracing::warn!(
+                "{distrust}; that time counts for retention now, because a disk is full"
+            );
+        }
     }
 
     /// Asks all brokers, unless the clock is trusted, the schedule allows a shortcut, and the
@@ -191,6 +199,7 @@ impl ClockWatch {
         let mut schedule = Schedule::default();
         let mut shown: Option<Report> = None;
         loop {
+            self.end_wait_for_space();
             let is_starting = shown.is_none() && clock.now().since(started) < START_MAX;
             let report = clock
                 .distrust()
@@ -235,29 +244,14 @@ impl ClockWatch {
             return;
         };
         if is_news {
-            tracing::warn!("{}; {}", report.text(), remedy(report.distrust, *broker));
+            let text = format!("{}; {}", report.text(), remedy(report.distrust, *broker));
+            if report.distrust.is_holiday() {
+                tracing::info!("{text}");
+            } else {
+                tracing::warn!("{text}");
+            }
         }
         readiness.report(CLOCK, report.kind(), report.text());
-    }
-}
-
-/// A single broker cannot tell a long stop from a clock that was set ahead during the stop. Long
-/// stops are usual, so this is no warning.
-fn log_long_stop(stopped: TimestampMs, started: TimestampMs) {
-    let minutes = started.since(stopped) / 60_000;
-    if minutes >= 60 {
-        tracing::info!(
-            "the clock has advanced by {} h since this broker last ran; that time counts for \
-             retention",
-            minutes / 60
-        );
-    } else if minutes > 0 {
-        // The stored time may be ten minutes older than the stop.
-        tracing::info!(
-            "the clock has advanced by up to {} min since this broker last ran; that time counts \
-             for retention",
-            minutes + 1
-        );
     }
 }
 
@@ -268,25 +262,10 @@ fn remedy(distrust: ClockDistrust, broker: BrokerId) -> String {
             "the clock is accepted when other brokers confirm it, or after 24 hours. If it is wrong, correct it before then; \
              to accept it now, run `thalweg cluster resume-expiry {broker}`"
         ),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use thalweg_harness::CapturedLog;
-
-    use super::*;
-
-    #[test]
-    fn only_a_long_stop_is_logged() {
-        let log = CapturedLog::of_thread();
-        let stopped = TimestampMs::new(1_800_000_000_000);
-        log_long_stop(stopped, stopped.plus(59_999));
-        log_long_stop(stopped, stopped.plus(-7_200_000));
-        assert_eq!(log.text(), "");
-        log_long_stop(stopped, stopped.plus(3_599_999));
-        assert!(log.has_line(&["INFO", "advanced by up to 60 min"]), "{}", log.text());
-        log_long_stop(stopped, stopped.plus(7_200_000));
-        assert!(log.has_line(&["INFO", "advanced by 2 h"]), "{}", log.text());
+        ClockDistrust::LongStop { .. } => format!(
+            "the clock is accepted after {} h of running, or when a disk is full. If it is wrong, correct it before then; \
+             to accept it now, run `thalweg cluster resume-expiry {broker}`",
+            distrust.wait().as_secs() / 3_600
+        ),
     }
 }

@@ -97,4 +97,6 @@ fn offsets_outlast_a_holiday_and_their_expiry_is_logged() {
     let mut lines = log.lines().filter(|line| line.contains(EXPIRED));
     assert!(lines.all(|line| line.contains("brief")), "{log}");
     broker.run(&["group", "describe", "nightly"]).good();
+    broker.run(&["cluster", "check"]).good();
+    assert!(broker.metrics().sum("thalweg_expiry_paused", "") < 1.0, "a holiday raises an alert");
 }

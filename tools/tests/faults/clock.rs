@@ -1,10 +1,10 @@
 //! Shifts the wall clock of a running broker an hour forward and back. Records must stay in order,
 //! nothing may be deleted early or wait for the hour to pass, and a timestamp in the future must be
 //! rejected with a specific error. After a jump, a single broker expires by the earlier time until
-//! an operator confirms its clock.
+//! an operator confirms its clock, and likewise after a leap during a stop.
 
 use thalweg_harness::shim::Shim;
-use thalweg_harness::{Broker, runtime, say};
+use thalweg_harness::{Broker, runtime, say, until_blocking};
 
 use super::clients::{client, create, long_timeout_producer};
 use crate::load::topic::{SMALL, Topic};
@@ -104,11 +104,59 @@ fn jump_is_untrusted_through_a_restart_until_the_command() {
     assert_eq!(resumed.stdout, "broker 1 resumes its expiry by age\n");
     await_deletion(&broker);
 
-    // A long stop is no jump.
+    // A weekend is no jump.
+    broker.run(&["topic", "alter", TOPIC, "--config", "retention.ms=1d"]).good();
     broker.run_with(&["produce", TOPIC], b"two\n").good();
     assert_eq!(broker.stop(), 0);
-    shim.shift_clock(2 * MONTH);
+    shim.shift_clock(MONTH + 64 * HOUR);
     await_deletion(&start());
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn leap_during_a_stop_deletes_only_for_a_full_disk() {
+    let temp = tempfile::tempdir().unwrap();
+    let shim = Shim::build();
+    let variables = shim.variables();
+    let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let start = |free_bytes_min: &str| {
+        let settings = ["storage.retention_check_interval_ms=50ms", free_bytes_min];
+        Broker::start_set(&temp.path().join("data"), &settings, &variables)
+    };
+    let await_removal = |broker: &Broker| {
+        let removed = "thalweg_removed_segments_total";
+        broker.metrics_until("a deletion", |now| now.sum(removed, "") > 0.0);
+    };
+    let records =
+        |broker: &Broker| broker.run(&["consume", TOPIC, "--from", "beginning"]).good().stdout;
+    let roomy = "storage.free_bytes_min=1MiB";
+    let mut broker = start(roomy);
+    broker.run(&["topic", "create", TOPIC, "--partitions", "1"]).good();
+    broker.run_with(&["produce", TOPIC], b"one\n").good();
+    broker.run(&["topic", "create", "witness", "--config", "retention.bytes=0"]).good();
+    for (shift, code, exit_code) in
+        [(12 * MONTH, "expiry-paused", 1), (MONTH / 2, "expiry-delayed", 0)]
+    {
+        assert_eq!(broker.stop(), 0);
+        shim.shift_clock(shift);
+        broker = start(roomy);
+        broker.run_with(&["produce", "witness"], b"gone\n").good();
+        await_removal(&broker);
+        assert_eq!(records(&broker), "one\n");
+        until_blocking("the check names the clock", || {
+            let checked = broker.run(&["cluster", "check", "--output", "json"]);
+            let is_named = checked.stdout.contains(code) && checked.code == exit_code;
+            is_named.then_some(()).ok_or(checked.stdout)
+        });
+    }
+
+    assert_eq!(broker.stop(), 0);
+    let broker = start("storage.free_bytes_min=1000000GiB");
+    broker.log_until("because a disk is full");
+    until_blocking("the record is deleted", || {
+        let left = records(&broker);
+        left.is_empty().then_some(()).ok_or(left)
+    });
 }
 
 #[test]

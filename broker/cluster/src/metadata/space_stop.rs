@@ -65,7 +65,7 @@ impl SpaceStop {
     }
 
     /// The topic of a flood.
-    pub(crate) const fn flooding_topic(&self) -> Option<TopicId> {
+    pub const fn flooding_topic(&self) -> Option<TopicId> {
         match self.cause {
             StopCause::Flood { topic, .. } => Some(topic),
             StopCause::Limit { .. } => None,

@@ -14,7 +14,7 @@
 use std::time::Duration;
 
 /// The time for which a step must last to be adopted.
-const WAIT: Duration = Duration::from_hours(24);
+pub(super) const WAIT: Duration = Duration::from_hours(24);
 
 /// Beyond this number, a further step replaces the newest step.
 const STEPS_MAX: usize = 32;

@@ -1,9 +1,9 @@
-use super::ClockDistrust::{Differs, Jumped, Unconfirmed};
+use super::ClockDistrust::{Differs, Jumped, LongStop, Unconfirmed};
 use super::*;
 
 const START_MS: i64 = 1_800_000_000_000;
 const HOUR: i64 = 3_600_000;
-const MONTH: i64 = 30 * 24 * HOUR;
+const MONTH: i64 = 30 * DAY_MS;
 
 /// A broker whose wall clock is `error_ms` ahead of the true time.
 struct Broker {
@@ -353,16 +353,68 @@ fn step_back_during_a_stop_gets_no_older_wait() {
 }
 
 #[test]
-fn suspension_long_stop_and_drift_are_no_jumps() {
+fn suspension_weekend_and_drift_are_no_jumps() {
     let mut broker = Broker::single();
     broker.pass(MONTH);
     assert_eq!(broker.distrust(), None);
-    broker.restart(12 * MONTH, 0);
+    broker.restart(90 * HOUR, 0);
     for _ in 0..2_000 {
         assert_eq!(broker.distrust(), None);
         broker.error_ms += 5;
         broker.pass(10_000);
     }
+}
+
+#[test]
+fn leap_during_a_stop_is_untrusted_until_it_is_corrected() {
+    for (ahead_ms, restarts) in [(5 * DAY_MS, false), (12 * MONTH, false), (12 * MONTH, true)] {
+        let mut broker = Broker::single();
+        broker.restart(HOUR, ahead_ms);
+        broker.pass(HOUR / 2);
+        assert_eq!(broker.distrust(), Some(LongStop { ahead_ms: ahead_ms + HOUR }));
+        assert_eq!((broker.expiry_error_ms(), broker.stamp_error_ms()), (Some(-HOUR), ahead_ms));
+        if restarts {
+            broker.restart(HOUR, 0);
+        }
+        broker.set_clock(0);
+        assert_eq!((broker.distrust(), broker.expiry_error_ms()), (None, Some(0)));
+    }
+}
+
+#[test]
+fn short_runs_add_up_to_the_wait_after_a_long_stop() {
+    for (stop_ms, runs) in [(14 * DAY_MS, 6), (12 * MONTH, 24 * 6)] {
+        let mut broker = Broker::single();
+        broker.restart(stop_ms, 0);
+        for _ in 0..runs {
+            broker.restart(16 * HOUR, 0);
+            assert!(matches!(broker.distrust(), Some(LongStop { .. })));
+            broker.pass(HOUR / 6);
+        }
+        assert_eq!((broker.distrust(), broker.expiry_error_ms()), (None, Some(0)));
+    }
+}
+
+#[test]
+fn waiting_jump_hides_no_leap_during_a_stop() {
+    let mut broker = Broker::single();
+    broker.set_clock(60_000);
+    broker.run(23);
+    broker.restart(0, 12 * MONTH);
+    assert_eq!(broker.expiry_error_ms(), Some(0));
+    broker.run(23);
+    assert_eq!(broker.expiry_error_ms(), Some(60_000));
+}
+
+#[test]
+fn other_brokers_confirm_a_long_stop_at_once() {
+    let mut broker = Broker::confirmed();
+    let stored = broker.trust.stored(broker.sample());
+    broker.true_ms += 12 * MONTH;
+    broker.started_ms = broker.true_ms;
+    broker.trust.restore(&stored, broker.sample());
+    broker.compare(&[0], 1);
+    assert_eq!((broker.distrust(), broker.expiry_error_ms()), (None, Some(0)));
 }
 
 #[test]

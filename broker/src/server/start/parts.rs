@@ -427,19 +427,15 @@ impl BrokerParts {
     /// appends need the time.
     pub(super) fn watch_clock(&self) -> Arc<ClockWatch> {
         let Self { listening, membership, table, .. } = self;
-        let first = table.directories().first().expect("a broker has a log directory");
         let watch = Arc::new(ClockWatch::open(ClockWatchOptions {
             broker: membership.broker,
             clock: Arc::clone(&listening.guarded_clock),
             service: Arc::clone(&membership.service),
-            dir: Arc::clone(first.dir()),
+            dirs: table.directories().iter().map(|it| Arc::clone(it.dir())).collect(),
             readiness: listening.readiness.clone(),
             metrics: Arc::clone(&listening.metrics.health),
         }));
-        let times = listening.control.block_on(watch.compare());
-        if times.is_alone {
-            watch.note_restart();
-        }
+        listening.control.block_on(watch.compare());
         watch.save();
         self.spawn("clock", Arc::clone(&watch).run());
         watch
