@@ -40,6 +40,11 @@ pub enum IdentityError {
         /// The cluster of the metadata.
         found: ClusterId,
     },
+    /// The configuration names a cluster, but the disks are empty, and there is no broker to join.
+    #[error(
+        "`cluster_id` is {configured}, but the data folders are empty: mount the disks of that cluster, or correct `data_dirs`; if other brokers of the cluster run, start with `--join` and the address of one of them; to begin a new cluster without records, start without `cluster_id`"
+    )]
+    DataMissing { configured: ClusterId },
     /// Another process runs with the same id, or with the original of a copied data folder.
     #[error(
         "broker {broker} is running already, at {addresses}: two brokers cannot share an id or a copied data folder; stop one of them, or start this one with an empty data folder and without node_id"
@@ -94,11 +99,11 @@ impl IdentityError {
     }
 }
 
-/// The setting that confirms a new cluster. Both may have one id if `cluster_id` was set when the
-/// new one formed.
+/// The setting that confirms a new cluster. Both may have one id if a release up to 0.6.0 has
+/// formed the new cluster with `cluster_id`.
 fn keep_setting(cluster: ClusterId, former: ClusterId) -> String {
     if cluster == former {
-        "an empty folder and another `cluster_id`".to_owned()
+        "an empty folder and no `cluster_id`".to_owned()
     } else {
         format!("`--set cluster_id={cluster}`")
     }
@@ -173,7 +178,7 @@ impl ForeignClaim<'_> {
 /// | its own, of a cluster with one broker | | some | refused: otherwise nobody would notice that it does not join |
 /// | a copy | new, or of the same cluster | | continues to copy |
 /// | present | of another cluster | | refused |
-/// | missing | all new | none | first start: forms the cluster `fresh`, or the configured one |
+/// | missing | all new | none | first start: forms the cluster `fresh`; refused with `cluster_id`, because a disk may not be mounted |
 /// | missing | all new | some | joins |
 /// | missing | of a cluster | some | joins only that cluster |
 /// | missing | of a cluster | none | refused: the disk with the metadata is missing, and a new cluster would lose every topic |
@@ -189,7 +194,10 @@ pub fn start_role(
     let mut disks = disks.into_iter().flatten();
     if image.is_empty() {
         return match (disks.next(), joins) {
-            (None, false) => Ok(StartRole::Controller(configured.unwrap_or(fresh))),
+            (None, false) => match configured {
+                Some(configured) => Err(IdentityError::DataMissing { configured }),
+                None => Ok(StartRole::Controller(fresh)),
+            },
             (None, true) => Ok(StartRole::Observer(configured.unwrap_or(ClusterId::NONE))),
             (Some(cluster), true) => Ok(StartRole::Observer(cluster)),
             (Some(cluster), false) => Err(IdentityError::MetadataMissing { cluster }),
@@ -268,10 +276,11 @@ mod tests {
         let missing = || Err(IdentityError::MetadataMissing { cluster: ours });
         let directory = || Err(IdentityError::ForeignDirectory { expected: ours, found: theirs });
         let metadata = Err(IdentityError::ForeignMetadata { configured: theirs, found: ours });
+        let no_data = Err(IdentityError::DataMissing { configured: ours });
         let none = ClusterId::NONE;
         let table = [
             (&empty, None, false, [None, None], Ok(StartRole::Controller(fresh))),
-            (&empty, Some(ours), false, [None, None], Ok(StartRole::Controller(ours))),
+            (&empty, Some(ours), false, [None, None], no_data),
             (&empty, None, false, [None, Some(ours)], missing()),
             (&empty, Some(ours), false, [Some(ours), None], missing()),
             (&empty, None, true, [None, None], Ok(StartRole::Observer(none))),
@@ -339,6 +348,6 @@ mod tests {
         assert_eq!(claimed(&image_of(own, 2), None, former), role, "others have joined it");
         // The folder is blank, but `cluster_id` is that of the cluster whose disk is missing.
         let refusal = claimed(&alone, Some(own), own).unwrap_err();
-        assert!(refusal.contains("another `cluster_id`"), "{refusal}");
+        assert!(refusal.contains("no `cluster_id`"), "{refusal}");
     }
 }

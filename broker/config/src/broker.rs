@@ -30,8 +30,8 @@ settings! {
         /// get the next free number when they join.
         node_id: Option<BrokerId> = None, Allowed::Form("a whole number from 0 to 2147483647");
         /// The cluster that this broker belongs to. Not set: determined at the first start and kept
-        /// in the data folders. If it is set, the broker does not start with another cluster's
-        /// data.
+        /// in the data folders. If it is set, the broker neither starts with another cluster's
+        /// data nor forms a new cluster, so an empty or unmounted folder is noticed.
         cluster_id: Option<ClusterId> = None,
             Allowed::Form("a UUID such as 6f3f2e0c-7c2a-4a57-9d0b-0c7a2c1f5b11");
         /// Brokers of the cluster to join, each HOST:PORT; one that answers is enough. Empty: the

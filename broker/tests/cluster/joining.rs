@@ -114,6 +114,14 @@ fn missing_secret_file_is_named() {
 /// The broker that formed the cluster returns without its disk, and gets a topic before the other
 /// one connects to its old address. Records that clients write there would disappear once the disk
 /// is back.
+#[test]
+fn empty_folder_with_a_cluster_id_forms_nothing() {
+    let cluster = Cluster::start(0);
+    let mut config = cluster.config(1);
+    config.cluster_id = Some("6f3f2e0c-7c2a-4a57-9d0b-0c7a2c1f5b11".parse().unwrap());
+    is_refused(config, &["the data folders are empty", "without `cluster_id`"]);
+}
+
 #[tokio::test]
 async fn blank_broker_at_a_known_address_stops() {
     let mut cluster = Cluster::start(2);

@@ -15,7 +15,7 @@ image:
 # Any settings of config/broker.toml, nested or with dots, such as `log.format: json`. They replace those of the chart.
 settings: {}
 
-# The id that `thalweg cluster status` shows. Set it once the cluster exists: two or more brokers with empty volumes then
+# The id that `thalweg cluster status` shows. Set it once the cluster exists: brokers with empty volumes then
 # never form another cluster.
 clusterId: ""
 
