@@ -157,10 +157,10 @@ fn new_factor(name: &str, factor: Factor, topic: Option<&DescribedTopic>) -> Str
 /// Explains the new number of replicas, of which `needed` must be in sync.
 fn copies(topic: &str, factor: i16, is_moving: bool, needed: Option<usize>) -> String {
     let next = match (needed, factor) {
-        (Some(needed @ ..=1), 3..) => format!(
-            "\nacks=all still needs only {needed} of them in sync: `thalweg topic alter {topic} --config min.insync.replicas=2` asks for 2"
-        ),
-        _ => String::new(),
+        (Some(..=1), 3..) => {
+            "\nonce they are in sync, acks=all needs 2 of them, unless min.insync.replicas is set"
+        }
+        _ => "",
     };
     let replicas = values::count(factor, "replica");
     if is_moving {
@@ -186,10 +186,10 @@ mod tests {
     use super::copies;
 
     #[test]
-    fn low_minimum_is_said_with_its_command() {
+    fn rising_minimum_is_announced() {
         let low = copies("events", 3, false, Some(1));
         assert!(low.starts_with("each partition has 3 replicas"), "{low}");
-        assert!(low.contains("topic alter events --config min.insync.replicas=2"), "{low}");
+        assert!(low.contains("acks=all needs 2 of them"), "{low}");
         for (factor, needed) in [(3, Some(2)), (3, None), (1, Some(1)), (2, Some(1))] {
             assert!(
                 !copies("events", factor, true, needed).contains("acks=all"),

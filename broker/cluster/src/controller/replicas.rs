@@ -103,8 +103,8 @@ pub(super) fn grow_internal_topics(
 }
 
 /// Raises the `min.insync.replicas` in force of a topic that got more replicas, as far as every
-/// partition has in-sync replicas. A higher value would make leaders refuse writes. The default of
-/// an internal or automatic topic rises with its replicas.
+/// partition has in-sync replicas. A higher value would make leaders refuse writes. A minimum that
+/// nobody has set rises with the replicas.
 pub(super) fn raise_minimum(
     plan: &mut ControllerPlan,
     id: TopicId,
@@ -121,7 +121,7 @@ pub(super) fn raise_minimum(
     let no_defaults = TopicOverrides::new();
     let defaults = if topic.internal { &no_defaults } else { &rules.topic_defaults };
     let mut settings = TopicSettings::of(topic, defaults);
-    let is_derived = topic.internal || topic.is_automatic() && settings.derives_minimum();
+    let is_derived = topic.internal || settings.derives_minimum();
     if in_force >= settings.minimum() && !is_derived {
         return Ok(());
     }

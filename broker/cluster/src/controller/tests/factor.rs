@@ -78,6 +78,17 @@ fn minimum_rises_when_all_partitions_have_grown() {
 }
 
 #[test]
+fn unset_minimum_rises_with_a_fixed_factor() {
+    for (configs, minimum) in [(&[][..], 2), (&[(MINIMUM, "1")][..], 1)] {
+        let mut cluster = ControllerCluster::with_lists(&[&[2]], configs);
+        cluster.change_factor(Some(3)).unwrap();
+        cluster.check_factor(3, 1);
+        cluster.complete_move(0);
+        cluster.check_factor(3, minimum);
+    }
+}
+
+#[test]
 fn higher_factor_starts_moves_and_delays_the_minimum() {
     let mut cluster = ControllerCluster::with_lists(&[&[2], &[3]], &[(MINIMUM, "2")]);
     cluster.change_factor(Some(3)).unwrap();
