@@ -161,9 +161,10 @@ impl io::Write for EscapedJson {
 /// The log of a broker, as configured. If `log.level` is invalid, the default level applies.
 pub(crate) fn for_broker(config: &LogConfig) -> Result<(), ParseError> {
     // The Raft library reports normal elections as errors, and the console's client warns of each
-    // broker that restarts. `log.level` can name them to show these lines.
-    let wanted =
-        format!("openraft=off,thalweg_client=off,{}", config.level).parse().map(with_packages);
+    // broker that restarts. `log.level` can name them to show these lines. Changes are logged at
+    // every level, because their lines have the former values.
+    let levels = format!("openraft=off,thalweg_client=off,audit::change=info,{}", config.level);
+    let wanted = levels.parse().map(with_packages);
     let default = || Targets::new().with_default(LevelFilter::INFO);
     let (wanted, problem) = match wanted {
         Ok(wanted) => (wanted, Ok(())),

@@ -127,8 +127,8 @@ pub(crate) struct ServeArgs {
     #[arg(long = "set", value_name = "KEY=VALUE")]
     settings: Vec<String>,
 
-    /// Log only warnings and errors, as `log.level=warn` does; the audit log then needs
-    /// `audit.file`
+    /// Log only warnings, errors, and changes that you may want to undo, as `log.level=warn` does;
+    /// the rest of the audit log then needs `audit.file`
     #[arg(short, long)]
     quiet: bool,
 
@@ -323,7 +323,10 @@ impl ServeArgs {
             Some(folder) => on_this_machine(folder.sources(file)?),
             None => sources_of(file)?.with_kafka_variables(self.kafka_env || self.container),
         };
-        if self.quiet || self.lifetime.temporary {
+        if self.lifetime.temporary {
+            // Nobody undoes the changes of a test.
+            sources = sources.default_for("--temporary", "log.level", "warn,audit::change=off");
+        } else if self.quiet {
             sources = sources.default_for("--quiet", "log.level", "warn");
         }
         let published = self.advertise.as_ref().map(|at| container::listeners(&machine().name, at));

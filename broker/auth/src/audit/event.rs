@@ -51,6 +51,11 @@ pub struct AuditEvent<'a> {
 }
 
 impl AuditEvent<'_> {
+    /// Whether the event has replaced or deleted something.
+    pub(super) fn has_former_values(&self) -> bool {
+        self.outcome == AuditOutcome::Changed && self.operation != "create"
+    }
+
     /// An event whose other fields are empty.
     pub const fn new(outcome: AuditOutcome) -> Self {
         Self {

@@ -105,7 +105,12 @@ impl Audit {
             EventRepetition::First | EventRepetition::Surplus => {
                 // The content of a change stays whole, so that long names cannot hide a part of it.
                 let entry = if must_be_written { entry.with_detail(event.detail) } else { entry };
-                self.enqueue(entry.line(clock.wall(), None), must_be_written);
+                let line = entry.line(clock.wall(), None);
+                if self.0.file.is_none() && event.has_former_values() {
+                    log_change(&line);
+                } else {
+                    self.enqueue(line, must_be_written);
+                }
             }
         }
     }
@@ -168,6 +173,16 @@ impl Audit {
             }
         }
         *is_failing = written.is_err();
+    }
+}
+
+/// Logs a change whose former values an undo needs. If the level hides the audit log, the line gets
+/// a target that is enabled by itself.
+fn log_change(line: &str) {
+    if tracing::enabled!(target: "audit", tracing::Level::INFO) {
+        tracing::info!(target: "audit", "{line}");
+    } else {
+        tracing::info!(target: "audit::change", "{line}");
     }
 }
 

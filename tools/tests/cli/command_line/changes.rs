@@ -158,6 +158,20 @@ fn removal_of_a_static_member_is_logged() {
 }
 
 #[test]
+fn quiet_broker_logs_what_an_undo_needs() {
+    let folder = tempfile::tempdir().unwrap();
+    let broker = Broker::start_set(&folder.path().join("data"), &["log.level=warn"], &[]);
+    good(&broker, "topic create orders");
+    broker.run_with(&["produce", "orders"], b"record\n").good();
+    good(&broker, "consume orders --group billing --from beginning");
+    assert!(!broker.log().contains("INFO"), "{}", broker.log());
+    good(&broker, "group delete billing --yes");
+    broker.log_until("group:billing");
+    let changes = changes(&broker, "group:billing");
+    assert!(changes.iter().any(|detail| detail.contains("orders")), "{changes:?}");
+}
+
+#[test]
 fn automatic_creation_is_logged_with_its_client() {
     let (_folder, broker) = broker();
     let topic = MetadataTopic { name: Some("orders".to_owned()), ..Default::default() };
