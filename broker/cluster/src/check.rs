@@ -122,8 +122,8 @@ pub(crate) fn check(
     check.partitions(&mut result);
     if stop.is_none() {
         // Only a warning, because the brokers differ during every rolling change of their files.
-        for found in image.settings().disagreements() {
-            result.add(Problem::new(ProblemKind::DefaultsDiffer, found.message()));
+        for message in image.settings().warnings_of_defaults() {
+            result.add(Problem::new(ProblemKind::DefaultsDiffer, message));
         }
         check.store(&mut result);
     }

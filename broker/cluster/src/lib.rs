@@ -77,8 +77,9 @@ pub use controller::{
     QUOTAS_MAX, Refusal, RegisteredDirectory, Registration, RemovalReason, ReplacedRange,
     ReplicaReport, RestoreOrder, RestoredCluster, RestoredTopic, Rules, SettingChange, StartRaise,
     TopicChange, TopicSelector, TopicSettings, USERS_MAX, UpgradeTimer, VoterSelection,
-    check_finish, check_upgrade, estimate_replaced, first_producer_id, is_healthy, may_join_isr,
-    plan_new_cluster, plan_restoration, rule_on_attach,
+    check_finish, check_omitted_defaults, check_upgrade, estimate_replaced, first_producer_id,
+    inherit_from_trash, is_healthy, may_join_isr, plan_new_cluster, plan_restoration,
+    rule_on_attach,
 };
 pub use forming::{
     BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,

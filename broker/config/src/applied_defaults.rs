@@ -17,9 +17,8 @@ use super::defaults::Defaults;
 use super::topic::{TOPIC_KEYS, TopicConfig};
 use super::topic_description::TopicSources;
 use super::topic_entries::TopicOverrides;
+use super::topic_restrictions::CLEANUP_POLICY;
 use super::topic_values::{CleanupPolicy, TopicValue};
-
-const CLEANUP_POLICY: &str = "cleanup.policy";
 
 /// The defaults that apply on one broker.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -76,7 +76,7 @@ pub use topic_entries::{ListEdit, TopicOverrides};
 pub use topic_extras::{DELETION_PROTECTION, REGISTRY_TOPIC_SETTINGS, SCHEMA_REGISTRY};
 pub use topic_mirror::{MirrorSettings, MirrorState};
 pub use topic_protection::{asks_for_protection, is_protected, missing_for_protection};
-pub use topic_restrictions::{Restriction, restrictions};
+pub use topic_restrictions::{Restriction, inherited_settings, restricting_keys, restrictions};
 pub use topic_rule::{
     RuleDemand, SettingBound, SpaceLimit, TopicPattern, TopicRule, TopicRuleError,
 };

@@ -128,7 +128,7 @@ declare_metrics! {
         pub metadata_replay_failures: Counter = "thalweg_metadata_misfits_total", Count, [],
             "Metadata entries that all brokers have skipped because they did not fit: each one is a defect.";
         pub differing_defaults: Gauge = "thalweg_differing_defaults", Count, [],
-            "Defaults for topics in which the brokers differ; `thalweg cluster check` names them.";
+            "Defaults for topics in which the brokers differ, plus one if a change that keeps less awaits its confirmation; `thalweg cluster check` names them.";
         pub cold_reads: Gauge = "thalweg_cold_reads", Count, [],
             "Reads from disk that are running or waiting.";
         pub paced_requests: Counter = "thalweg_paced_requests_total", Count, [],

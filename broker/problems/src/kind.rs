@@ -71,8 +71,8 @@ kinds! {
     /// A single broker has lost changes of its metadata, and deletes no records.
     MetadataLost = "metadata-lost", Problem, ["ThalwegMetadataLost"],
         "check the topics, settings, users and ACLs before you let the broker delete records again";
-    /// The brokers have different defaults for topics, and the cluster has none. Only without
-    /// `--stop`.
+    /// The brokers have different defaults for topics, and the cluster has none; or their defaults
+    /// keep less than before, and await a confirmation. Only without `--stop`.
     DefaultsDiffer = "defaults-differ", Warning, ["ThalwegDefaultsDiffer"],
         "`thalweg cluster broker NUMBER` shows the settings of a broker";
 
@@ -119,15 +119,16 @@ kinds! {
     /// File operations of a broker wait for file descriptors.
     DescriptorsExhausted = "descriptors-exhausted", Problem, ["ThalwegOpenFilesNearLimit"],
         "close idle connections, or raise the limit of open files; the broker continues by itself";
-    /// Expiry by age on a broker pauses, or its clock may be wrong by more than five minutes.
+    /// Expiry by age on a broker pauses, or its clock may be wrong by more than five minutes, or a
+    /// single broker seems to have been stopped for more than four weeks.
     ExpiryPaused = "expiry-paused", Problem, ["ThalwegExpiryPaused"],
         "correct the clock, for example with NTP; if it is right and no other broker answers, run \
          `thalweg cluster resume-expiry BROKER`";
     /// The clock of a broker may be wrong by up to five minutes, so expiry by age is up to that
-    /// much late.
+    /// much late; or a single broker is in its first hour after a stop of more than four days.
     ExpiryDelayed = "expiry-delayed", Warning, [],
         "if the clock differs from those of other brokers, synchronize it; a jump of a single broker's clock needs nothing, \
-         and is accepted after 24 hours";
+         and is accepted after 24 hours, or after one hour if the broker was stopped";
     /// A broker cannot use a changed certificate, secret or password.
     ReloadFails = "reload-fails", Warning, ["ThalwegReloadFailing"],
         "the broker keeps the earlier content; correct the file before its next restart";

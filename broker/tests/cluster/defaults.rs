@@ -59,7 +59,7 @@ async fn start(defaults: [&[(&str, &str)]; 3]) -> (Cluster, Client) {
 }
 
 #[tokio::test]
-async fn short_retention_applies_once_all_brokers_have_it() {
+async fn short_retention_needs_all_brokers_and_a_confirmation() {
     let short: &[_] = &[("retention.ms", "1"), ("retention.bytes", "0")];
     let (mut cluster, client) = start([short, short, &[]]).await;
     check_kept(&client).await;
@@ -69,6 +69,9 @@ async fn short_retention_applies_once_all_brokers_have_it() {
     cluster.stop_broker(3);
     check_kept(&client).await;
     cluster.start_with(3, config(&cluster, 3, short));
+    until("both are held", || cluster.image(1).settings().held_defaults().len() == 2).await;
+    check_kept(&client).await;
+    within(client.admin().alter_cluster(AlterCluster::new().reset(RETENTION))).await.unwrap();
     until_deleted(&client, "events").await;
 }
 

@@ -115,7 +115,7 @@ async fn late_commit_of_a_deleted_topic_skips_no_record() {
 }
 
 #[tokio::test]
-async fn automatic_namesake_has_the_partitions_but_no_settings() {
+async fn automatic_namesake_has_the_partitions_and_the_retention() {
     let fixture = start().await;
     let admin = fixture.client().admin();
     create(&fixture.client(), "orders", 6, &[("retention.ms", "-1")]).await;
@@ -125,7 +125,7 @@ async fn automatic_namesake_has_the_partitions_but_no_settings() {
     let epochs: Vec<_> = partitions.iter().map(|partition| partition.leader_epoch.get()).collect();
     assert_eq!(epochs, [1; 6]);
     let configs = within(admin.describe_topic("orders")).await.unwrap().configs;
-    assert_ne!(configs.iter().find(|config| config.key == "retention.ms").unwrap().value, "-1");
+    assert_eq!(configs.iter().find(|config| config.key == "retention.ms").unwrap().value, "-1");
     assert_eq!(client.topic(12, "unrelated").await.partitions.len(), 1);
 }
 

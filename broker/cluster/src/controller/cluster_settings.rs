@@ -7,7 +7,7 @@ use thalweg_protocol::BrokerId;
 use thalweg_units::{ByteSize, Millis};
 
 use super::plan::ControllerPlan;
-use super::{Refusal, Rules, defaults};
+use super::{Refusal, Rules, defaults, omissions};
 use crate::metadata::cluster_settings::{
     BALANCE, Balance, CATCH_UP_RATE, ClusterSettings, HEAL_AFTER, SHARE_DISKS, SettingEdit,
 };
@@ -53,6 +53,7 @@ pub(crate) fn change_settings(
             edits.push(SettingEdit { value, ..edit.clone() });
         }
     }
+    edits.extend(omissions::end_holds(image, asked));
     let mut plan = ControllerPlan::on(image);
     plan.add(Vec::from_iter((!edits.is_empty()).then(|| SettingsChanged { edits }.into())))?;
     check_topic_rules(plan.image(), asked)?;

@@ -11,7 +11,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId};
 use super::brokers::check_epoch;
 use super::plan::ControllerPlan;
 use super::topic_settings::{DURABILITY, TopicSettings};
-use super::{Refusal, Rules, SettingChange, TopicChange, configs, replicas};
+use super::{Refusal, Rules, SettingChange, TopicChange, configs, omissions, replicas};
 use crate::metadata::cluster_settings::SettingEdit;
 use crate::metadata::image::{Configs, Image, MIN_INSYNC_REPLICAS, Topic};
 use crate::metadata::record::{MetadataRecord, SettingsChanged};
@@ -34,7 +34,12 @@ pub(crate) fn report_defaults(
         value: reported.get(name).cloned(),
     };
     let edits: Vec<_> = names.into_iter().filter(has_changed).map(edit).collect();
-    Ok(Vec::from_iter((!edits.is_empty()).then(|| SettingsChanged { edits }.into())))
+    let mut plan = ControllerPlan::on(image);
+    if !edits.is_empty() {
+        plan.add(vec![SettingsChanged { edits }.into()])?;
+        omissions::hold_defaults(&mut plan, image)?;
+    }
+    Ok(plan.into_records())
 }
 
 /// Checks the cluster's defaults, which `plan` may have changed since `before`, and adds their

@@ -15,7 +15,7 @@ use thalweg_protocol::{BrokerId, ClusterId, DirectoryId};
 use super::partition_draft::PartitionDraft;
 use super::plan::ControllerPlan;
 use super::{Refusal, attachment, producer_ids, trash};
-use crate::metadata::cluster_settings::SettingEdit;
+use crate::metadata::cluster_settings::{HELD_DEFAULTS, SettingEdit};
 use crate::metadata::image::{Image, MIN_INSYNC_REPLICAS, Replica, Topic};
 use crate::metadata::record::{
     BrokerRegistered, ClusterCreated, MetadataRecord, SettingsChanged, TopicConfigChanged,
@@ -57,9 +57,11 @@ pub fn plan_new_cluster(
         | MetadataRecord::StoreClaimChanged(_)
         | MetadataRecord::ProducerIdsReserved(_) => Some(record),
         MetadataRecord::SettingsChanged(SettingsChanged { mut edits }) => {
-            let is_kept =
-                |edit: &SettingEdit| Defaults::is_name(&edit.name) || edit.is_of_sharing();
-            edits.retain(|edit| edit.broker == BrokerId::NONE && is_kept(edit));
+            // With the broker's own report, a start without its former defaults deletes nothing.
+            let is_kept = |edit: &SettingEdit| {
+                Defaults::is_name(&edit.name) || edit.name == HELD_DEFAULTS || edit.is_of_sharing()
+            };
+            edits.retain(|edit| [BrokerId::NONE, broker].contains(&edit.broker) && is_kept(edit));
             (!edits.is_empty()).then(|| SettingsChanged { edits }.into())
         }
         other => other.is_of_access().then_some(other),

@@ -10,7 +10,7 @@ use super::partition_draft::PartitionDraft;
 use super::placement::Placement;
 use super::plan::ControllerPlan;
 use super::versions::require_version;
-use super::{Refusal, Rules, drain, election, replicas};
+use super::{Refusal, Rules, drain, election, omissions, replicas};
 use crate::metadata::field::fields;
 use crate::metadata::image::{Image, Partition, RemovedBroker, Replica};
 use crate::metadata::moves::Move;
@@ -76,6 +76,8 @@ pub(crate) fn remove_broker(
     let was_drained = image.is_draining(broker) && image.replica_count(broker) == 0;
     let removed = RemovedBroker { id: broker, epoch, directories, was_drained };
     plan.add(vec![BrokerRemoved { removed }.into()])?;
+    // The broker's report of its defaults ends, too.
+    omissions::hold_defaults(&mut plan, image)?;
     let (replaced, not_replaced) = replace_replicas(&mut plan, broker, rules)?;
     // Lowers `min.insync.replicas` for the topics that are left with too few replicas.
     replicas::limit_minimums(&mut plan, image, rules)?;

@@ -3,13 +3,18 @@
 //!
 //! A [default](Defaults) that is stored for one broker is that broker's report of its own
 //! configuration. The report stays while the broker is down, and ends with its removal.
+//!
+//! A *held default* is a default of the cluster that the controller has set to its former value,
+//! because the brokers' configurations would keep less.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 use std::time::Duration;
 
 pub use thalweg_config::Balance;
-use thalweg_config::{AUTO_CREATE_TOPICS, AppliedDefaults, Defaults, Disagreement, TopicRule};
+use thalweg_config::{
+    AUTO_CREATE_TOPICS, AppliedDefaults, Defaults, Disagreement, TopicOverrides, TopicRule,
+};
 use thalweg_protocol::BrokerId;
 use thalweg_units::{ByteSize, Millis};
 
@@ -19,6 +24,8 @@ pub(crate) const BALANCE: &str = "balance";
 pub(crate) const HEAL_AFTER: &str = "heal_after_ms";
 pub(crate) const CATCH_UP_RATE: &str = "replica_catch_up_bytes_per_second_max";
 pub const SHARE_DISKS: &str = "share_disks";
+/// The topic settings whose defaults are held, separated by commas.
+pub(crate) const HELD_DEFAULTS: &str = "held_defaults";
 const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
 const DISK_MOVE_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 
@@ -46,6 +53,12 @@ impl SettingEdit {
     pub fn share_disks(is_on: bool) -> Self {
         let value = Some(is_on.to_string());
         Self { broker: BrokerId::NONE, name: SHARE_DISKS.to_owned(), value }
+    }
+
+    /// The edit that lists the topic settings whose defaults are held.
+    pub(crate) fn held_defaults(keys: &[&str]) -> Self {
+        let value = (!keys.is_empty()).then(|| keys.join(","));
+        Self { broker: BrokerId::NONE, name: HELD_DEFAULTS.to_owned(), value }
     }
 
     /// Whether the setting needs metadata version 8.
@@ -119,6 +132,52 @@ impl ClusterSettings {
     pub fn applied_defaults(&self, own: &Defaults) -> AppliedDefaults {
         let reported: Vec<_> = self.reported_defaults().into_values().collect();
         AppliedDefaults::new(self.defaults(BrokerId::NONE), own, &reported)
+    }
+
+    /// The defaults by which logs keep their records. A held built-in retention still counts as not
+    /// set, so that it goes on waiting for queues.
+    pub fn defaults_of_logs(&self, own: &Defaults) -> TopicOverrides {
+        const RETENTION: &str = "retention.ms";
+        let mut entries = BTreeMap::clone(&self.applied_defaults(own).topics());
+        if self.held_defaults().contains(&RETENTION) {
+            let built_in = Defaults::default().value(&Defaults::name_of(RETENTION));
+            entries.retain(|key, value| key != RETENTION || built_in.as_ref() != Some(&*value));
+        }
+        TopicOverrides::stored(entries)
+    }
+
+    /// The topic settings whose defaults are held.
+    pub fn held_defaults(&self) -> Vec<&str> {
+        let keys = self.get(BrokerId::NONE, HELD_DEFAULTS).into_iter().flat_map(|it| it.split(','));
+        keys.filter(|key| self.get(BrokerId::NONE, &Defaults::name_of(key)).is_some()).collect()
+    }
+
+    /// A message with its remedy for each disagreement, and one for all held defaults.
+    pub fn warnings_of_defaults(&self) -> Vec<String> {
+        self.disagreements().iter().map(Disagreement::message).chain(self.held_message()).collect()
+    }
+
+    fn held_message(&self) -> Option<String> {
+        let names: Vec<_> = self.held_defaults().into_iter().map(Defaults::name_of).collect();
+        let reported = self.reported_defaults();
+        let describe = |name: &String| {
+            let held = self.get(BrokerId::NONE, name)?;
+            let values = reported.values().filter_map(|defaults| defaults.value(name));
+            let others: BTreeSet<_> =
+                values.filter(|value| value != held).map(|value| format!("{value:?}")).collect();
+            let others = Vec::from_iter(others).join(" or ");
+            Some(format!("{name} stays {held:?} instead of {others}"))
+        };
+        let held: Vec<_> = names.iter().filter_map(describe).collect();
+        (!held.is_empty()).then(|| {
+            format!(
+                "the configuration of a broker would keep fewer records than before, so {}. If that \
+                 is a mistake, correct the configuration and restart. To confirm the change, which \
+                 deletes those records, run `thalweg cluster set --reset {}`",
+                held.join(", and "),
+                names.join(" --reset ")
+            )
+        })
     }
 
     pub fn disagreements(&self) -> Vec<Disagreement> {

@@ -11,6 +11,7 @@ use thalweg_cluster::request::{AlterTopics, ChangeFactor, DeleteTopics, TrashTop
 use thalweg_cluster::{
     ControllerRequest, ControllerResponse, CreatedTopic, Deletion, Each, Image, MAINTENANCE_SINCE,
     MetadataError, NewTopic, OPERATIONS_SINCE, Refusal, TopicChange, TopicSelector, TopicSettings,
+    inherit_from_trash,
 };
 use thalweg_config::{AppliedDefaults, LikelySeconds, WantedTopic};
 use thalweg_partition::refusal_of_all;
@@ -234,7 +235,8 @@ const DELAY_MAX: Duration = Duration::from_millis(200);
 
 /// Creates topics with the default settings, and waits until they can be used. The wait is short if
 /// another response of the connection waits for this one. Returns the reason for each topic that
-/// cannot be used yet. The namesake of a topic in the trash gets its number of partitions.
+/// cannot be used yet. The namesake of a topic in the trash gets its number of partitions, and the
+/// settings that protect its records.
 pub(super) async fn create_missing(
     services: &Arc<Services>,
     names: Vec<String>,
@@ -244,6 +246,7 @@ pub(super) async fn create_missing(
     let context = Context { timeout: context.timeout.min(within), ..context.clone() };
     let deadline = Instant::now() + context.timeout;
     let image = services.metadata.image();
+    let defaults = services.defaults().topics();
     let topic = |name: &String| {
         // A client that comes before the start has created this topic must not give it the
         // defaults.
@@ -256,6 +259,7 @@ pub(super) async fn create_missing(
         if let Some(deleted) = image.trashed_named(name).next_back() {
             topic.partitions = i32::try_from(deleted.partitions.len()).ok();
         }
+        inherit_from_trash(&image, &defaults, &mut topic);
         topic
     };
     let request = Create {

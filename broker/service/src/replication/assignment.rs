@@ -226,7 +226,7 @@ impl Assignment {
     /// Returns whether the defaults for topics have changed.
     fn adopt_defaults(&mut self, image: &Image) -> bool {
         let own = Defaults::of_broker(&self.options.config);
-        let defaults = image.settings().applied_defaults(&own).topics();
+        let defaults = image.settings().defaults_of_logs(&own);
         std::mem::replace(&mut self.defaults, defaults) != self.defaults
     }
 

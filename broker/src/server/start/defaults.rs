@@ -1,5 +1,6 @@
 //! Reports the defaults in this broker's configuration to the controller, so that no other broker
-//! deletes records that this broker would keep.
+//! deletes records that this broker would keep, and so that the controller can hold the former
+//! values of defaults that keep less.
 
 use std::time::Duration;
 
@@ -46,8 +47,8 @@ impl Reporter {
             let report = request::ReportDefaults { broker, broker_epoch, defaults };
             self.metadata.execute(report, REQUEST_TIMEOUT).await?;
         }
-        for disagreement in self.metadata.image().settings().disagreements() {
-            tracing::warn!("{}", disagreement.message());
+        for warning in self.metadata.image().settings().warnings_of_defaults() {
+            tracing::warn!("{warning}");
         }
         Ok(())
     }

@@ -31,7 +31,7 @@ pub(super) fn show_figures(
         let newest = Arc::clone(&image.borrow());
         figures.trash_bytes.set(amount(trash_bytes(&table, &newest)));
         show_access(&image.borrow(), &metrics);
-        let differing = image.borrow().settings().disagreements().len();
+        let differing = image.borrow().settings().warnings_of_defaults().len();
         figures.differing_defaults.set(amount(differing as u64));
         figures.metadata_queue.set(amount(queue() as u64));
         figures.invariant_violations.absolute(violations());

@@ -4,7 +4,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_cluster::{CreatedTopic, MetadataHandle, NewTopic, Refusal};
+use thalweg_cluster::{CreatedTopic, MetadataHandle, NewTopic, Refusal, inherit_from_trash};
+use thalweg_config::Defaults;
 use thalweg_protocol::ErrorCode;
 use thalweg_runtime::Outage;
 use thalweg_service::api::topics::wanted_topic;
@@ -36,9 +37,10 @@ impl BrokerParts {
             return;
         }
         let metadata = self.membership.metadata.clone();
+        let own = Defaults::of_broker(&self.listening.config);
         let (sender, done) = oneshot::channel();
         self.spawn("create topics", async move {
-            let mut creating = pin!(create_all(&metadata, topics));
+            let mut creating = pin!(create_all(&metadata, &own, topics));
             if timeout(WARNING_AFTER, &mut creating).await.is_err() {
                 tracing::warn!("{WAITING}");
                 creating.await;
@@ -52,7 +54,7 @@ impl BrokerParts {
     }
 }
 
-async fn create_all(metadata: &MetadataHandle, mut topics: Vec<NewTopic>) {
+async fn create_all(metadata: &MetadataHandle, own: &Defaults, mut topics: Vec<NewTopic>) {
     let mut images = metadata.subscribe();
     let outage = Outage::default();
     loop {
@@ -60,6 +62,10 @@ async fn create_all(metadata: &MetadataHandle, mut topics: Vec<NewTopic>) {
         topics.retain(|topic| image.topic_named(&topic.name).is_none());
         if topics.is_empty() {
             return;
+        }
+        let defaults = image.settings().applied_defaults(own).topics();
+        for topic in &mut topics {
+            inherit_from_trash(&image, &defaults, topic);
         }
         match metadata.create_topics(topics.clone(), false, REQUEST_TIMEOUT).await {
             Ok(results) => {

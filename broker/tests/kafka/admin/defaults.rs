@@ -77,6 +77,8 @@ async fn lists_are_edited_and_the_older_request_replaces_all() {
     assert_eq!(values(client, (BROKER, ""), policy).await, "3:delete,compact 5:delete");
     assert_eq!(alter(client, "", (SUBTRACT, policy, "delete")).await, ErrorCode::NONE);
     assert_eq!(values(client, (BROKER, ""), policy).await, "3:compact 5:delete");
+    assert_eq!(replace(client, "message.max.bytes", "2000").await, ErrorCode::INVALID_CONFIG);
+    assert_eq!(alter(client, "", (APPEND, policy, "delete")).await, ErrorCode::NONE);
     assert_eq!(replace(client, "message.max.bytes", "2000").await, ErrorCode::NONE);
     assert_eq!(values(client, (BROKER, ""), policy).await, "5:delete");
     assert_eq!(values(client, (BROKER, ""), "message.max.bytes").await, "3:2000 5:1048588");
@@ -132,4 +134,17 @@ async fn only_throttles_change_below_version_5() {
     let client = &mut KafkaClient::connect(&fixture).await;
     assert_eq!(replace(client, "log.retention.ms", "1").await, ErrorCode::UNSUPPORTED_VERSION);
     assert_eq!(replace(client, "follower.replication.throttled.rate", "1").await, ErrorCode::NONE);
+}
+
+#[tokio::test]
+async fn replacement_must_name_a_default_that_keeps_more() {
+    let (_fixture, mut client) = start_connected().await;
+    let client = &mut client;
+    let name = "log.retention.ms";
+    assert_eq!(replace(client, name, "-1").await, ErrorCode::NONE);
+    assert_eq!(replace(client, "message.max.bytes", "9000").await, ErrorCode::INVALID_CONFIG);
+    assert_eq!(values(client, (BROKER, ""), name).await, "3:-1 5:604800000");
+    assert_eq!(replace(client, name, "9000").await, ErrorCode::NONE);
+    assert_eq!(replace(client, "message.max.bytes", "9000").await, ErrorCode::NONE);
+    assert_eq!(values(client, (BROKER, ""), name).await, "5:604800000");
 }

@@ -122,7 +122,12 @@ def alter_settings(script: Script) -> None:
     is_wrong = bool(topic.partitions) and script.one_in(4)
     configs = [wrong_setting(script)] if is_wrong else some_settings(script)
     api = "AlterConfigs" if script.one_in(3) else "IncrementalAlterConfigs"
-    if api == "IncrementalAlterConfigs" and not is_wrong:
+    if api == "AlterConfigs":
+        # Unlike Kafka, Thalweg refuses an omission that would keep fewer records.
+        named = [config["name"] for config in configs]
+        omitted = [name for name in ("cleanup.policy", "retention.ms") if name not in named]
+        configs += [{"name": name, "value": SETTINGS[name][0]} for name in omitted]
+    elif not is_wrong:
         for config in configs:
             is_list = config["name"] == "cleanup.policy" or script.one_in(8)
             operations = [SET, SET, DELETE] + ([APPEND, SUBTRACT] if is_list else [])

@@ -1,6 +1,8 @@
 //! The commands that change, show and compare the defaults for topics.
 
-use thalweg_harness::{Broker, until_blocking};
+use thalweg_harness::raw::Connection;
+use thalweg_harness::{Broker, runtime, until_blocking};
+use thalweg_protocol::kafka::metadata::{MetadataRequest, MetadataTopic};
 
 use super::moves::good;
 
@@ -32,6 +34,53 @@ fn topic_shows_where_its_default_comes_from() {
     assert_eq!(row(&good(&broker, "cluster broker 1 --all"), "tls.key_password"), "default");
     broker.run(&["cluster", "broker", "9"]).failed(1, &["no broker 9; the brokers are 1"]);
     assert_eq!(row(&good(&broker, "cluster set"), "auto_create_topics"), "true default");
+}
+
+#[test]
+fn start_without_a_retention_keeps_it_until_the_command() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let mut broker = Broker::start_set(&data, &["topic_defaults.retention.ms=-1"], &[]);
+    good(&broker, "topic create ledger");
+    assert_eq!(broker.stop(), 0);
+
+    let broker = Broker::start_set(&data, &[], &[]);
+    let retention = || row(&good(&broker, "topic describe ledger"), "retention.ms");
+    assert_eq!(retention(), "-1 cluster");
+    let command = "cluster set --reset topic_defaults.retention.ms";
+    broker.log_until(command);
+    let checked = good(&broker, "cluster check --wait");
+    assert!(checked.contains(r#"stays "-1" instead of "604800000""#), "{checked}");
+    assert!(checked.contains(command), "{checked}");
+    good(&broker, command);
+    assert!(!retention().contains("-1"));
+    assert!(!good(&broker, "cluster check").contains("topic_defaults"));
+}
+
+#[test]
+fn automatic_creation_inherits_from_the_trash() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let mut broker = Broker::start_set(&data, &[], &[]);
+    for name in ["used", "wanted", "asked"] {
+        good(&broker, &format!("topic create {name} -c cleanup.policy=compact -c retention.ms=-1"));
+        good(&broker, &format!("topic delete {name} --yes"));
+    }
+    assert_eq!(broker.stop(), 0);
+
+    let broker = Broker::start_set(&data, &["create_topics=wanted:1"], &[]);
+    let topics = Some(vec![MetadataTopic { name: Some("used".to_owned()), ..Default::default() }]);
+    let request = MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() };
+    runtime().block_on(async {
+        Connection::connect(&broker.address).await.kafka(8, &request).await;
+    });
+    good(&broker, "topic create asked");
+    broker.log_until("created a topic of `create_topics`");
+    for (name, inherits) in [("used", true), ("wanted", true), ("asked", false)] {
+        let described = good(&broker, &format!("topic describe {name}"));
+        let rows = ["cleanup.policy", "retention.ms"].map(|key| row(&described, key));
+        assert_eq!(rows == ["compact topic", "-1 topic"], inherits, "{described}");
+    }
 }
 
 #[test]

@@ -9,6 +9,7 @@ use crate::metadata::cluster_settings::SettingEdit;
 use crate::metadata::record::{DEFAULTS_SINCE, OPERATIONS_SINCE};
 
 const RETENTION: &str = "topic_defaults.retention.ms";
+const POLICY: &str = "topic_defaults.cleanup.policy";
 const MINIMUM: &str = "topic_defaults.min.insync.replicas";
 const DURABILITY: &str = "topic_defaults.durability";
 
@@ -45,6 +46,19 @@ impl ControllerCluster {
         TopicSettings::sources(self.image.topic_named(topic).unwrap(), &defaults).resolve()
     }
 
+    /// Restarts brokers 1 to 3 with these defaults, one after the other.
+    fn report_on_all(&mut self, entries: &[(&str, &str)]) {
+        (1..=3).for_each(|broker| self.report_defaults(broker, entries).unwrap());
+    }
+
+    /// The held defaults with their values.
+    fn held(&self) -> String {
+        let settings = self.image.settings();
+        let of_cluster = settings.defaults(BrokerId::NONE).topics;
+        let held = settings.held_defaults().into_iter();
+        held.map(|key| format!("{key}={}", of_cluster[key])).collect::<Vec<_>>().join(" ")
+    }
+
     fn minimum_of(&self, topic: &str) -> usize {
         self.image.topic_named(topic).unwrap().insync_replicas_min()
     }
@@ -52,7 +66,8 @@ impl ControllerCluster {
 
 #[test]
 fn report_counts_until_it_is_replaced_or_its_broker_removed() {
-    let mut cluster = ControllerCluster::with_partition(&[]);
+    // Compaction ignores the retention, so no default is held.
+    let mut cluster = ControllerCluster::with_partition(&[("cleanup.policy", "compact")]);
     for (broker, ms) in [(1, "2000"), (2, "-1"), (3, "9000")] {
         cluster.report_defaults(broker, &[(RETENTION, ms)]).unwrap();
     }
@@ -69,6 +84,77 @@ fn report_counts_until_it_is_replaced_or_its_broker_removed() {
     assert_eq!(cluster.image.settings().disagreements(), []);
     cluster.report_defaults(2, &[]).unwrap();
     assert_eq!(cluster.applied_to("t").retention_ms, 604_800_000);
+}
+
+#[test]
+fn defaults_that_keep_less_are_held_until_they_return() {
+    const BYTES: &str = "topic_defaults.retention.bytes";
+    const TOMBSTONES: &str = "topic_defaults.delete.retention.ms";
+    let compact = (POLICY, "compact");
+    let check = |former: &[(&str, &str)], new: &[(&str, &str)], expected: &str| {
+        let mut cluster = ControllerCluster::with_partition(&[]);
+        cluster.report_on_all(former);
+        cluster.report_on_all(new);
+        assert_eq!(cluster.held(), expected, "from {former:?} to {new:?}");
+        assert_eq!(restored(&cluster.image), cluster.image);
+        if !expected.is_empty() {
+            cluster.report_on_all(former);
+        }
+        let settings = cluster.image.settings();
+        assert_eq!(settings.defaults(BrokerId::NONE), Defaults::default(), "{former:?}");
+        assert_eq!(settings.warnings_of_defaults(), [""; 0]);
+    };
+    check(&[(RETENTION, "-1")], &[], "retention.ms=-1");
+    check(&[], &[(RETENTION, "9000"), (BYTES, "5")], "retention.bytes=-1 retention.ms=604800000");
+    check(&[compact], &[], "cleanup.policy=compact");
+    check(&[], &[compact], "cleanup.policy=delete");
+    check(&[(POLICY, "")], &[], "cleanup.policy=");
+    check(&[compact, (TOMBSTONES, "90000000")], &[compact], "delete.retention.ms=90000000");
+    check(&[(RETENTION, "9000")], &[], "");
+    check(&[], &[(POLICY, "")], "");
+    check(&[(TOMBSTONES, "90000000"), (MINIMUM, "3")], &[], "");
+}
+
+#[test]
+fn command_that_names_a_held_default_ends_its_hold() {
+    for (value, expected) in [(None, 604_800_000), (Some("-1"), -1), (Some("5"), 5)] {
+        let mut cluster = ControllerCluster::with_partition(&[]);
+        cluster.report_on_all(&[(RETENTION, "-1")]);
+        cluster.report_on_all(&[]);
+        cluster.set_default(MINIMUM, Some("1")).unwrap();
+        assert_eq!(cluster.applied_to("t").retention_ms, -1);
+        cluster.set_default(RETENTION, value).unwrap();
+        cluster.report_on_all(&[(DURABILITY, "synced")]);
+        assert_eq!(cluster.applied_to("t").retention_ms, expected);
+        assert_eq!(cluster.image.settings().warnings_of_defaults(), [""; 0]);
+    }
+}
+
+#[test]
+fn nothing_is_held_if_no_topic_follows_the_default() {
+    let mut cluster = ControllerCluster::with_partition(&[("retention.ms", "5")]);
+    cluster.report_on_all(&[(RETENTION, "-1")]);
+    cluster.report_on_all(&[]);
+    assert_eq!(cluster.held(), "");
+}
+
+#[test]
+fn removal_of_the_last_broker_with_a_default_holds_it() {
+    let mut cluster = ControllerCluster::with_partition(&[]);
+    cluster.report_defaults(3, &[(RETENTION, "-1")]).unwrap();
+    cluster.report_defaults(1, &[]).unwrap();
+    cluster.fence(3);
+    cluster.submit(&ControllerRequest::RemoveBroker { broker: id(3), accept_loss: true }).unwrap();
+    assert_eq!(cluster.held(), "retention.ms=-1");
+}
+
+#[test]
+fn held_built_in_retention_still_waits_for_queues() {
+    let mut cluster = ControllerCluster::with_partition(&[]);
+    cluster.report_on_all(&[]);
+    cluster.report_on_all(&[(RETENTION, "2000")]);
+    let own = Defaults::from_entries([(RETENTION, "2000")]);
+    assert!(cluster.image.settings().defaults_of_logs(&own).is_empty());
 }
 
 #[test]
@@ -169,12 +255,12 @@ fn internal_topic_takes_no_harmful_default() {
 #[test]
 fn copy_of_a_broker_keeps_the_defaults_of_the_cluster() {
     let mut cluster = ControllerCluster::with_partition(&[]);
-    cluster.report_defaults(2, &[]).unwrap();
+    cluster.report_on_all(&[]);
     cluster.set_default(RETENTION, Some("-1")).unwrap();
     let records = plan_new_cluster(&cluster.image, id(1), ClusterId::from_bytes([9; 16])).unwrap();
     let index = cluster.image.index();
     let term = cluster.image.term();
     cluster.image = Image::default().with_entry(index, term, &records).unwrap();
     assert_eq!(cluster.applied_to("t").retention_ms, -1);
-    assert!(cluster.image.settings().reported_defaults().is_empty());
+    assert!(cluster.image.settings().reported_defaults().into_keys().eq([id(1)]));
 }

@@ -238,6 +238,26 @@ fn altered(
 }
 
 #[test]
+fn replacement_must_name_what_keeps_more() {
+    let set = |value: &str| SettingChange::Set { value: value.to_owned() };
+    for (key, former, new) in [("retention.ms", "-1", "5"), ("cleanup.policy", "compact", "delete")]
+    {
+        let mut cluster = ControllerCluster::of(1);
+        cluster.create(with_config(key, former));
+        for omitting in [("segment.ms", set("8")), (key, SettingChange::Reset)] {
+            let refusal = altered(&mut cluster, true, &[omitting]).unwrap_err();
+            assert!(refusal.to_string().contains(&format!("omits {key}={former},")), "{refusal}");
+            assert_eq!(refusal.code(), ErrorCode::InvalidConfig);
+        }
+        for value in [former, new] {
+            let stored = altered(&mut cluster, true, &[(key, set(value))]).unwrap();
+            assert_eq!(stored, format!("{key}={value}"));
+        }
+        assert_eq!(altered(&mut cluster, true, &[]).unwrap(), "");
+    }
+}
+
+#[test]
 fn replaced_and_edited_settings() {
     let mut cluster = ControllerCluster::of(1);
     cluster.create(with_config("retention.ms", "5"));

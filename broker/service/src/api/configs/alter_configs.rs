@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use thalweg_cluster::request::{ChangeGroupConfigs, ChangeSettings};
-use thalweg_cluster::{DEFAULTS_SINCE, OPERATIONS_SINCE, SettingChange, SettingEdit, TopicChange};
+use thalweg_cluster::{
+    DEFAULTS_SINCE, OPERATIONS_SINCE, SettingChange, SettingEdit, TopicChange,
+    check_omitted_defaults,
+};
 use thalweg_config::{Defaults, ListEdit};
 use thalweg_protocol::{BrokerId, ErrorCode};
 use tokio::time::Instant;
@@ -41,6 +44,8 @@ pub struct BrokerChange {
     pub broker: BrokerId,
     /// By their names in the metadata.
     pub settings: Vec<(String, SettingChange)>,
+    /// Whether the resets stand for settings that the request has only left out.
+    pub replaces_configs: bool,
 }
 
 /// The result of each change, in the order of the request.
@@ -109,7 +114,7 @@ impl Call for Request {
 async fn alter_broker(
     services: &Services,
     context: &Context,
-    BrokerChange { broker, settings }: BrokerChange,
+    BrokerChange { broker, settings, replaces_configs }: BrokerChange,
     validate_only: bool,
     deadline: Instant,
 ) -> Result<(), Failure> {
@@ -125,6 +130,9 @@ async fn alter_broker(
     }
     if edits.is_empty() {
         return Ok(());
+    }
+    if replaces_configs {
+        check_omitted_defaults(&services.metadata.image(), &services.defaults(), &edits)?;
     }
     let left = deadline.saturating_duration_since(Instant::now());
     change_settings(services, context, ChangeSettings { edits, validate_only }, left).await

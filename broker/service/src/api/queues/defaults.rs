@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use thalweg_cluster::request::ChangeGroupConfigs;
-use thalweg_cluster::{NewTopic, SAFE_DEFAULTS_SINCE};
+use thalweg_cluster::{NewTopic, SAFE_DEFAULTS_SINCE, inherit_from_trash};
 use thalweg_config::{
     DEAD_LETTER_COPY, DEAD_LETTER_ENABLE, DEAD_LETTER_TOPIC, EARLIEST_UNLESS_READ, GroupSettings,
     QUEUE_AUTO_CREATED, QUEUE_OFFSET_RESET,
@@ -168,11 +168,13 @@ async fn create_letter_topic(
     if image.topic_named(name).is_some() {
         return Ok(());
     }
-    let ruled = nearest_allowed(&services.defaults().topics(), &rules_for(&image, name));
+    let defaults = services.defaults().topics();
+    let ruled = nearest_allowed(&defaults, &rules_for(&image, name));
     let mut configs: Vec<_> = ruled.into_iter().map(|entry| (entry.key, entry.value)).collect();
     // The cluster's default may be compaction.
     configs.push(("cleanup.policy".to_owned(), "delete".to_owned()));
-    let topic = NewTopic { name: name.to_owned(), configs, ..NewTopic::default() };
+    let mut topic = NewTopic { name: name.to_owned(), configs, ..NewTopic::default() };
+    inherit_from_trash(&image, &defaults, &mut topic);
     let create = topics::Create { topics: vec![topic], validate_only: false, is_automatic: false };
     let created = begin_checked(create, Arc::clone(services), context.clone()).response().await;
     match created.map_err(|failure| not_ready(group, &failure.message))?.topics.pop() {

@@ -289,7 +289,7 @@ fn broker_change(
             settings.push((name, SettingChange::Reset));
         }
     }
-    Ok(BrokerChange { broker, settings })
+    Ok(BrokerChange { broker, settings, replaces_configs })
 }
 
 fn setting_change(change: ConfigChange) -> Result<(String, SettingChange), Failure> {
