@@ -12,7 +12,8 @@ use thalweg_client::{Client, Delivered, Receipt, SendError};
 use thalweg_command::signals::EndSignals;
 use thalweg_operations::failure::{Failure, undelivered};
 use thalweg_operations::publish::{
-    CopyCheck, LineFormat, SchemaCheck, TopicRules, invalid_index, own_refusal,
+    CopyCheck, Draft, LineFormat, SchemaCheck, TombstoneRouter, TopicRules, invalid_index,
+    own_refusal,
 };
 use thalweg_operations::{text, values};
 
@@ -36,6 +37,7 @@ pub(super) struct Run<'a, S> {
     shape: &'a LineFormat,
     rules: TopicRules,
     copy_check: CopyCheck,
+    router: TombstoneRouter,
     schemas: SchemaCheck,
     input: InputChunks,
     sink: &'a mut S,
@@ -55,10 +57,11 @@ impl<'a, S: Sink> Run<'a, S> {
         progress: ProduceProgress,
     ) -> Self {
         let copy_check = CopyCheck::new(client, shape, rules);
+        let router = TombstoneRouter::new(client, shape, rules);
         let schemas = SchemaCheck::new(client, shape, rules);
         let waiting = VecDeque::new();
         let counts = ProduceCounts::default();
-        Self { shape, rules, copy_check, schemas, input, sink, waiting, counts, progress }
+        Self { shape, rules, copy_check, router, schemas, input, sink, waiting, counts, progress }
     }
 
     /// Publishes all lines and waits for all receipts. The first signal stops reading the input,
@@ -150,6 +153,7 @@ impl<'a, S: Sink> Run<'a, S> {
             }
             self.counts.odd += 1;
         }
+        self.router.renew();
         for (position, line) in piece.lines() {
             let draft = self
                 .shape
@@ -166,25 +170,19 @@ impl<'a, S: Sink> Run<'a, S> {
             }
             let kept = self.rules.kept_partition(self.shape, line);
             let kept = kept.map_err(|failure| self.failed(position, failure))?;
-            for warning in self.copy_check.warnings(&draft, kept).await {
+            let warnings = self.copy_check.warnings(&draft, kept).await;
+            for warning in warnings.map_err(|failure| self.failed(position, failure))? {
                 let position = self.input.describe(position);
                 self.progress.note(&format!("warning: {position}: {warning}"));
             }
-            let record = self.shape.record(&draft, kept);
-            let receipt = match self.sink.try_send(&record) {
-                Ok(Some(receipt)) => Ok(receipt),
-                Ok(None) => {
-                    let first = self.first_waiting().or(Some(position));
-                    self.progress.during(first, self.sink.send(record)).await
+            if let Some(key) = self.router.key_of(&draft) {
+                let partitions = self.router.partitions(key).await;
+                for partition in partitions.map_err(|failure| self.failed(position, failure))? {
+                    self.send_record(position, &draft, Some(partition)).await?;
                 }
-                Err(error) => Err(error),
-            };
-            // In a transaction, the refusal of an earlier line also fails the sending of this line.
-            let receipt = receipt.map_err(|problem| {
-                self.invalid_line().unwrap_or_else(|| self.failed(position, problem))
-            })?;
-            self.waiting.push_back(Sent { position, receipt });
-            self.counts.sent += 1;
+            } else {
+                self.send_record(position, &draft, kept).await?;
+            }
             self.counts.bytes += u64::try_from(line.len()).unwrap_or(u64::MAX);
         }
         while let Some(oldest) = self.waiting.front()
@@ -195,6 +193,30 @@ impl<'a, S: Sink> Run<'a, S> {
             self.settle(position, result)?;
         }
         self.progress.advance(piece.read_bytes);
+        Ok(())
+    }
+
+    async fn send_record(
+        &mut self,
+        position: LinePosition,
+        draft: &Draft<'_>,
+        partition: Option<i32>,
+    ) -> Result<(), Failure> {
+        let record = self.shape.record(draft, partition);
+        let receipt = match self.sink.try_send(&record) {
+            Ok(Some(receipt)) => Ok(receipt),
+            Ok(None) => {
+                let first = self.first_waiting().or(Some(position));
+                self.progress.during(first, self.sink.send(record)).await
+            }
+            Err(error) => Err(error),
+        };
+        // In a transaction, the refusal of an earlier line also fails the sending of this line.
+        let receipt = receipt.map_err(|problem| {
+            self.invalid_line().unwrap_or_else(|| self.failed(position, problem))
+        })?;
+        self.waiting.push_back(Sent { position, receipt });
+        self.counts.sent += 1;
         Ok(())
     }
 

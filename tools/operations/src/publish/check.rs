@@ -51,6 +51,8 @@ pub struct TopicRules {
     needs_keys: bool,
     /// Whether the topic is compacted, and not known to be empty.
     pub(super) may_have_keys: bool,
+    /// Also true if the user may not describe the settings.
+    may_be_compacted: bool,
     refused_parts: PlainParts,
 }
 
@@ -68,8 +70,16 @@ impl TopicRules {
             batch_bytes_max: if is_compressed { usize::MAX } else { batch_bytes_max(topic) },
             needs_keys,
             may_have_keys: needs_keys && !is_empty,
+            may_be_compacted: needs_keys || topic.configs.is_empty(),
             refused_parts: PlainParts::refused_by(topic),
         }
+    }
+
+    /// Whether a tombstone goes to all partitions that have its key. A partition that the user
+    /// names or keeps is the only one: that is the way to delete an outdated copy of a key.
+    pub(super) const fn routes_tombstones(&self, shape: &LineFormat) -> bool {
+        let is_chosen = shape.partition.is_some() || shape.keeps_partitions;
+        self.may_be_compacted && self.partitions > 1 && !is_chosen
     }
 
     /// Whether the topic's validation refuses a record whose `parts` name no schema.

@@ -11,6 +11,7 @@ use super::check::YieldPace;
 use super::refusal::own_refusal;
 use super::schemas::CopyCheck;
 use super::shape::LineFormat;
+use super::tombstones::TombstoneRouter;
 use crate::clock::Started;
 use crate::wording::Wording;
 use crate::{Failure, FailureKind, values};
@@ -20,12 +21,14 @@ const WAITING_MAX: usize = 64 * 1024;
 
 /// Sends all records and waits for their outcomes. After a failure no further record is sent, so
 /// that a body does not wait for one delivery timeout after the other.
+#[expect(clippy::too_many_lines, reason = "one loop over the lines, whose steps share all state")]
 pub(super) async fn deliver(
     producer: &Producer,
     shape: &LineFormat,
     body: &Body,
     mut parts: BodyParts<'_>,
     mut copy_check: CopyCheck,
+    mut router: TombstoneRouter,
 ) -> Publication {
     let started = Started::now();
     let before = producer.stats();
@@ -41,7 +44,7 @@ pub(super) async fn deliver(
         }
         let Ok(Some(draft)) = body.draft(shape, &part) else { continue };
         let Ok(kept) = shape.kept_partition(&part) else { continue };
-        if waiting.len() >= WAITING_MAX
+        while waiting.len() >= WAITING_MAX
             && let Some((line, receipt)) = waiting.pop_front()
         {
             tally.settle(line, receipt).await;
@@ -51,13 +54,23 @@ pub(super) async fn deliver(
             continue;
         }
         copy_warnings.extend(copy_check.override_warning(shape, &part, &draft));
-        for warning in copy_check.warnings(&draft, kept).await {
-            copy_warnings.push(format!("{}: {warning}", body.name(line)));
-        }
+        let checked = async {
+            for warning in copy_check.warnings(&draft, kept).await? {
+                copy_warnings.push(format!("{}: {warning}", body.name(line)));
+            }
+            let Some(key) = router.key_of(&draft) else { return Ok(vec![kept]) };
+            Ok(router.partitions(key).await?.into_iter().map(Some).collect())
+        };
+        let partitions = checked.await.unwrap_or_else(|failure| {
+            tally.add_failed(line, failure);
+            Vec::new()
+        });
         bytes += part.len() as u64;
-        match producer.send(shape.record(&draft, kept)).await {
-            Ok(receipt) => waiting.push_back((line, receipt)),
-            Err(error) => tally.add(line, Err(error)),
+        for partition in partitions {
+            match producer.send(shape.record(&draft, partition)).await {
+                Ok(receipt) => waiting.push_back((line, receipt)),
+                Err(error) => tally.add(line, Err(error)),
+            }
         }
     }
     // The receipts contain the errors.
@@ -66,10 +79,10 @@ pub(super) async fn deliver(
         tally.settle(line, receipt).await;
     }
     tally.add_unsent(unsent);
-    let time = started.elapsed();
-    let after = producer.stats();
     let offsets: Vec<StoredRecords> = tally.stored.into_values().collect();
     let records = offsets.iter().map(|it| it.records).sum();
+    let time = started.elapsed();
+    let after = producer.stats();
     let totals = Published {
         topic: shape.topic.clone(),
         records,
@@ -141,6 +154,8 @@ impl Tally {
     fn add_unsent(&mut self, lines: Vec<u32>) {
         for failed in &mut self.failed {
             failed.lines.sort_unstable();
+            // A tombstone may have failed in several partitions.
+            failed.lines.dedup();
         }
         if let Some(first) = self.failed.first()
             && !lines.is_empty()

@@ -3,8 +3,9 @@
 //! Compaction compares bytes within one partition, and keys that print alike may differ in their
 //! schema id or spelling. So each key is compared with a sample of the topic's keys, and the key
 //! of a tombstone is also looked up. Where keys may have schemas, an incomplete sample is named.
+//! These checks have a limited time; the [`TombstoneRouter`](super::TombstoneRouter) has none.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::hash::BuildHasher;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -18,8 +19,8 @@ use super::check::TopicRules;
 use super::draft::Draft;
 use super::sample::{KeyEncoding, KeySample, KeySamples, SampledTopic};
 use super::shape::LineFormat;
-use crate::Failure;
 use crate::clock::Started;
+use crate::{Failure, FailureKind, values};
 
 /// The time that searches may take in each `PERIOD`, and the wait for a sample.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -46,7 +47,7 @@ pub async fn missed_key(
 ) -> Result<Option<String>, Failure> {
     let rules = TopicRules::fetch(client, shape).await?;
     let Some(mut check) = KeyCheck::new(client, shape, rules) else { return Ok(None) };
-    let missed = check.tombstone_warning(draft, None).await;
+    let missed = check.tombstone_warning(draft, None).await?;
     let sample_warning = check.sample_warning(draft, None).await;
     Ok(missed
         .into_iter()
@@ -77,11 +78,16 @@ struct NamedWarnings {
     tombstone: bool,
 }
 
+/// For each partition that has a record of a key, whether the newest record has a value.
+type KeyStates = BTreeMap<i32, bool>;
+
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about an input")]
 pub(super) struct KeyCheck {
     client: Client,
     topic: SampledTopic,
     partition: Option<i32>,
+    routes_tombstones: bool,
     encodes_keys: bool,
     /// The header with the key's schema, if the options give it to every record.
     common_header: Option<String>,
@@ -111,6 +117,7 @@ impl KeyCheck {
                 partitions: i32::try_from(rules.partitions).unwrap_or(i32::MAX),
             },
             partition: shape.partition,
+            routes_tombstones: rules.routes_tombstones(shape),
             encodes_keys: shape.encoders.encodes_keys(),
             common_header: shape
                 .headers
@@ -171,7 +178,8 @@ impl KeyCheck {
         let topic = &self.topic.name;
         let warning = match self.sample.as_ref()? {
             Ok(sample) => {
-                let is_misplaced = sample.has_misplaced_key && kept.or(self.partition).is_none();
+                let is_placed_by_key = draft.value.is_some() && kept.or(self.partition).is_none();
+                let is_misplaced = sample.has_misplaced_key && is_placed_by_key;
                 let which = match (sample.has_only(encoding), is_misplaced) {
                     // The key of a tombstone is looked up in the whole partition.
                     (true, false)
@@ -211,13 +219,16 @@ impl KeyCheck {
         ))
     }
 
-    /// Warns once, and then looks up no more keys.
+    /// Warns once, and then looks up no more keys. Fails if the user has named a partition that
+    /// lacks the key, while another partition has it.
     pub(super) async fn tombstone_warning(
         &mut self,
         draft: &Draft<'_>,
         kept: Option<i32>,
-    ) -> Option<String> {
-        let key = draft.key.as_deref().filter(|_| !self.named.tombstone)?;
+    ) -> Result<Option<String>, Failure> {
+        let Some(key) = draft.key.as_deref().filter(|_| !self.named.tombstone) else {
+            return Ok(None);
+        };
         let by_key = || partition_for_key(key, self.topic.partitions).get();
         let partition = kept.or(self.partition).unwrap_or_else(by_key);
         let hash = self.sent.hasher().hash_one((partition, key));
@@ -225,52 +236,72 @@ impl KeyCheck {
             self.sent.insert(hash);
         }
         if draft.value.is_some() || self.sent.contains(&hash) {
-            return None;
+            return Ok(None);
         }
-        let outcome = self.check_tombstone(key, partition).await;
-        let topic = &self.topic.name;
-        let warning = outcome.unwrap_or_else(|cause| {
-            Some(format!("it was not checked whether topic {topic} has this key: {cause}"))
-        });
+        let warning = match self.look_up(key).await {
+            Ok(states) => self.missed(&states, partition)?,
+            Err(_) if self.routes_tombstones => None,
+            Err(cause) => Some(format!(
+                "it was not checked whether topic {} has this key: {cause}",
+                self.topic.name
+            )),
+        };
         self.named.tombstone = warning.is_some();
-        warning
+        Ok(warning)
     }
 
-    fn check_tombstone<'a>(
-        &'a mut self,
-        key: &'a [u8],
-        partition: i32,
-    ) -> BoxFuture<'a, Result<Option<String>, String>> {
+    /// Judges a tombstone for `partition`.
+    fn missed(&self, states: &KeyStates, partition: i32) -> Result<Option<String>, Failure> {
+        let topic = &self.topic.name;
+        let is_reached = |other: i32| self.routes_tombstones || other == partition;
+        let deletes = states.iter().any(|(other, is_live)| *is_live && is_reached(*other));
+        let missed = states.iter().filter(|(other, is_live)| **is_live && !is_reached(**other));
+        let missed: Vec<_> = missed.map(|(other, _)| (topic.as_str(), *other)).collect();
+        if !missed.is_empty() {
+            let text = format!(
+                "the tombstone for partition {partition} misses the key in {}; without a \
+                 partition, it reaches all of them",
+                values::partitions(missed)
+            );
+            let is_mistake = !deletes && self.partition.is_some();
+            return if is_mistake {
+                Err(Failure::new(FailureKind::Conflict, text))
+            } else {
+                Ok(Some(text))
+            };
+        }
+        let place = if self.routes_tombstones {
+            format!("topic {topic}")
+        } else {
+            format!("partition {partition} of topic {topic}")
+        };
+        let cause = if deletes {
+            return Ok(None);
+        } else if states.keys().any(|other| is_reached(*other)) {
+            format!("exactly these key bytes are deleted already in {place}")
+        } else {
+            format!("{place} has no value with exactly these key bytes; {ADVICE}")
+        };
+        Ok(Some(format!("the tombstone deletes nothing: {cause}")))
+    }
+
+    fn look_up<'a>(&'a mut self, key: &'a [u8]) -> BoxFuture<'a, Result<KeyStates, String>> {
         Box::pin(async move {
-            let has_value = self.look_up(key, partition).await?;
-            if has_value == Some(true) {
-                return Ok(None);
+            if self.lookups == LOOKUPS_MAX {
+                return Err(format!("only the first {LOOKUPS_MAX} keys are looked up"));
             }
             if self.sent.len() >= SENT_MAX {
                 return Err(INCOMPLETE.to_owned());
             }
-            let place = format!("partition {partition} of topic {}", self.topic.name);
-            let cause = if has_value.is_some() {
-                format!("exactly these key bytes are deleted already in {place}")
-            } else {
-                format!("{place} has no value with exactly these key bytes; {ADVICE}")
-            };
-            Ok(Some(format!("the tombstone deletes nothing: {cause}")))
+            self.lookups += 1;
+            self.in_time(self.states(key)).await
         })
-    }
-
-    async fn look_up(&mut self, key: &[u8], partition: i32) -> Result<Option<bool>, String> {
-        if self.lookups == LOOKUPS_MAX {
-            return Err(format!("only the first {LOOKUPS_MAX} keys are looked up"));
-        }
-        self.lookups += 1;
-        self.in_time(self.has_value(key, partition)).await
     }
 
     async fn in_time(
         &self,
-        search: impl Future<Output = Result<Option<bool>, Failure>>,
-    ) -> Result<Option<bool>, String> {
+        search: impl Future<Output = Result<KeyStates, Failure>>,
+    ) -> Result<KeyStates, String> {
         let left = self.wait_max().saturating_sub(self.time.add(Duration::ZERO));
         if left.is_zero() {
             return Err(OUT_OF_TIME.to_owned());
@@ -282,15 +313,16 @@ impl KeyCheck {
         outcome.map_err(|_| OUT_OF_TIME.to_owned())?.map_err(Failure::into_text)
     }
 
-    /// Whether the newest record of the key has a value; `None` if the key has no record.
-    async fn has_value(&self, key: &[u8], partition: i32) -> Result<Option<bool>, Failure> {
+    async fn states(&self, key: &[u8]) -> Result<KeyStates, Failure> {
         let builder = self.client.search(&self.topic.name, RecordFilter::new().key(key.to_vec()));
-        let mut search = builder.partitions([partition]).hits_max(1).start().await?;
+        let mut search = builder.hits_max(u64::MAX).start().await?;
+        let mut states = KeyStates::new();
         while let Some(page) = search.next().await {
-            if let Some(newest) = page?.hits.first() {
-                return Ok(Some(newest.value.is_some()));
+            let page = page?;
+            if let Some(newest) = page.hits.first() {
+                states.entry(page.partition.get()).or_insert(newest.value.is_some());
             }
         }
-        if search.is_complete() { Ok(None) } else { Err(Failure::failed(INCOMPLETE)) }
+        if search.is_complete() { Ok(states) } else { Err(Failure::failed(INCOMPLETE)) }
     }
 }

@@ -24,6 +24,7 @@ mod schema_check;
 mod schemas;
 mod shape;
 mod table;
+mod tombstones;
 
 pub use body::{Body, BodyFormat};
 pub use check::{TopicRules, record_bytes_max};
@@ -43,3 +44,4 @@ pub use schema_check::SchemaCheck;
 pub use schemas::{CopyCheck, missing_schema};
 pub use shape::{Format, KeySource, LineFormat, separator};
 pub use table::{CsvTable, JsonRow};
+pub use tombstones::TombstoneRouter;

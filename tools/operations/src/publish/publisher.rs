@@ -4,7 +4,7 @@
 //! another request. Producers are used again, because each needs an id from the controller and
 //! leaves state in every partition that it writes to.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -20,6 +20,7 @@ use super::sample::KeySamples;
 use super::schema_check::{SchemaCheck, SubjectCache};
 use super::schemas::CopyCheck;
 use super::shape::LineFormat;
+use super::tombstones::TombstoneRouter;
 use crate::Failure;
 
 /// The most idle producers. Beyond that, the producer that was idle longest is dropped.
@@ -84,7 +85,9 @@ impl Publisher {
         let producer = self.take(client, purpose).await?;
         let copy_check =
             CopyCheck::new(client, shape, rules).sharing(&self.search_time, &self.key_samples);
-        let mut publication = deliver(&producer, shape, body, body.parts(shape)?, copy_check).await;
+        let router = TombstoneRouter::new(client, shape, rules);
+        let parts = body.parts(shape)?;
+        let mut publication = deliver(&producer, shape, body, parts, copy_check, router).await;
         publication.warnings.extend(of_schemas);
         if publication.failed.is_empty() {
             self.keep(purpose, producer);
@@ -92,7 +95,7 @@ impl Publisher {
         Ok(publication)
     }
 
-    /// Publishes one record.
+    /// Publishes one record. Of a tombstone for several partitions, returns the last copy.
     pub async fn publish_one(
         &self,
         client: &Client,
@@ -104,7 +107,16 @@ impl Publisher {
         let rules = TopicRules::fetch(client, &shape).await?;
         let purpose = Purpose::new(rules, rules.check(&shape, draft)?);
         let producer = self.take(client, purpose).await?;
-        let delivered = producer.send(shape.record(draft, None)).await?.await?;
+        let mut router = TombstoneRouter::new(client, &shape, rules);
+        let mut partitions = BTreeSet::new();
+        if let Some(key) = router.key_of(draft) {
+            partitions = router.partitions(key).await?;
+        }
+        let last = partitions.pop_last();
+        for partition in partitions {
+            producer.send(shape.record(draft, Some(partition))).await?.await?;
+        }
+        let delivered = producer.send(shape.record(draft, last)).await?.await?;
         self.keep(purpose, producer);
         Ok(delivered)
     }

@@ -107,6 +107,7 @@ async fn copy(
     let decoder = Decoder::of_cluster(client.admin());
     let kept =
         |place: RecordAddress| (rules.partitions == source_partitions).then_some(place.partition);
+    let shape = LineFormat { keeps_partitions: rules.partitions == source_partitions, ..shape };
     let mut copy_check = CopyCheck::new(client, &shape, rules);
     let mut warnings = Vec::new();
     let mut ranked = BTreeSet::new();
@@ -117,7 +118,7 @@ async fn copy(
             let mut draft = kind.draft(&record)?;
             rules.check(&shape, &draft)?;
             draft.meanings = Meanings::of(&Encoding::Text.decode(&decoder, &record).await);
-            for warning in copy_check.warnings(&draft, kept(place)).await {
+            for warning in copy_check.warnings(&draft, kept(place)).await? {
                 warnings.push(format!("{place}: {warning}"));
             }
             let of_schemas = schemas.check(&shape, &draft).await?;

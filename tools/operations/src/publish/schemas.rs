@@ -15,6 +15,7 @@ use super::draft::Draft;
 use super::keys::{KeyCheck, SearchTime};
 use super::sample::KeySamples;
 use super::shape::LineFormat;
+use crate::Failure;
 use crate::read::{ReadRequest, newest};
 
 /// The number of records that are looked at, so that a few plain records do not hide the others.
@@ -100,8 +101,13 @@ impl CopyCheck {
         self.rules.take_if(|_| draft.value.is_some())?.override_warning(shape, line)
     }
 
-    /// Gives each kind of warning only once. `kept` is the partition that the record keeps.
-    pub async fn warnings(&mut self, draft: &Draft<'_>, kept: Option<i32>) -> Vec<String> {
+    /// Gives each kind of warning only once. `kept` is the partition that the record keeps. Fails
+    /// for a tombstone whose named partition is certainly wrong.
+    pub async fn warnings(
+        &mut self,
+        draft: &Draft<'_>,
+        kept: Option<i32>,
+    ) -> Result<Vec<String>, Failure> {
         let mut warnings = Vec::new();
         if draft.possible_changes.len() > self.named_changes {
             self.named_changes = draft.possible_changes.len();
@@ -111,14 +117,14 @@ impl CopyCheck {
             ));
         }
         if let Some(keys) = &mut self.keys {
-            if let Some(warning) = keys.tombstone_warning(draft, kept).await {
+            if let Some(warning) = keys.tombstone_warning(draft, kept).await? {
                 warnings.push(format!("{warning}; later keys are not checked"));
             }
             if let Some(warning) = keys.sample_warning(draft, kept).await {
                 warnings.push(format!("{warning}; later cases are not named"));
             }
         }
-        warnings
+        Ok(warnings)
     }
 }
 

@@ -32,6 +32,7 @@ mod secured;
 pub mod security_files;
 mod serve;
 mod temporary;
+mod tombstones;
 mod topics;
 mod trash;
 mod usage;
