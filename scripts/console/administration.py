@@ -33,14 +33,14 @@ def shorten_the_retention(scene: Scene) -> None:
     with scene.refused(400):
         submit(scene, "#alter-submit")
     browser.see("#form-error", "the unit is missing")
-    browser.fill("#alter-value", "2 days")
+    browser.fill("#alter-value", "2 minutes")
     submit(scene, "#alter-submit")
     browser.see("#losses", "3 records")
     expect("the retention before the answer", retention(), "604800000")
     browser.fill("#delete-confirm", "aging")
     submit(scene, "#delete-submit")
     browser.see("#done")
-    wait_for("the new retention", lambda: retention() == "172800000")
+    wait_for("the new retention", lambda: retention() == "120000")
 
 
 def delete_records_and_add_partitions(scene: Scene) -> None:

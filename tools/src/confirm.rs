@@ -18,7 +18,7 @@ pub(crate) fn confirm(
 /// Asks a yes-or-no question. Any answer except yes is an error.
 pub(crate) fn ask(console: &Console, question: &str) -> Result<(), Failure> {
     if !can_ask(console) {
-        return Err(Failure::usage("no terminal to confirm on; use --yes"));
+        return Err(Failure::usage(format!("no terminal to confirm on; use --yes. {question}")));
     }
     console.note(&format!("{question} [y/N]"));
     let mut answer = String::new();
@@ -29,25 +29,36 @@ pub(crate) fn ask(console: &Console, question: &str) -> Result<(), Failure> {
     Err(Failure::failed("nothing was done"))
 }
 
-/// Asks a yes-or-no question if there is a terminal. Scripts continue without an answer.
-pub(crate) fn ask_people(console: &Console, question: &str) -> Result<(), Failure> {
-    if can_ask(console) { ask(console, question) } else { Ok(()) }
-}
-
-/// Prints the consequences of a change, and asks whether to make it. Without any, asks nothing.
-pub(crate) fn ask_about(console: &Console, consequences: &[String]) -> Result<(), Failure> {
-    if consequences.is_empty() {
+/// Prints the losses by a change, and asks whether to make it. Without any, asks nothing.
+pub(crate) fn ask_about(console: &Console, losses: &[String]) -> Result<(), Failure> {
+    if losses.is_empty() {
         return Ok(());
     }
-    console.note(&format!("After this change:\n  {}", consequences.join("\n  ")));
-    ask(console, "Deleted records cannot be restored. Go on?")
+    let listed = format!("After this change:\n  {}", losses.join("\n  "));
+    if !can_ask(console) {
+        return Err(Failure::usage(format!("no terminal to confirm on; use --yes. {listed}")));
+    }
+    console.note(&listed);
+    ask(console, "This cannot be undone. Go on?")
 }
 
-/// Warns of the records that a change deletes, where nobody is asked.
-pub(crate) fn note_losses(console: &Console, losses: &[String]) {
+/// Gets the consent to the `losses` of a change. With `is_settled`, which stands for `--yes` or a
+/// dry run, it only names them, and a failed check stops nothing.
+pub(crate) fn consent_to(
+    console: &Console,
+    losses: Result<Vec<String>, Failure>,
+    is_settled: bool,
+) -> Result<(), Failure> {
+    if !is_settled {
+        return ask_about(console, &losses?);
+    }
+    let losses = losses.unwrap_or_else(|failure| {
+        vec![format!("The losses are not known: {}", failure.without_hints().into_text())]
+    });
     for loss in losses {
         console.note(&format!("warning: after this change: {loss}"));
     }
+    Ok(())
 }
 
 /// Whether there is a terminal for a question and its answer.

@@ -6,8 +6,8 @@ use thalweg_units::Millis;
 
 /// A setting in milliseconds whose value is probably in seconds, such as `retention.ms=604800`.
 ///
-/// The value is valid and applies as it is, as in Kafka. Its [`Display`](fmt::Display) text warns
-/// of it.
+/// A broker applies the value as it is, as Kafka does, and warns with the
+/// [`Display`](fmt::Display) text. Our tools [refuse](Self::refusal) it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LikelySeconds {
     key: String,
@@ -17,8 +17,9 @@ pub struct LikelySeconds {
 impl LikelySeconds {
     /// Checks a setting of a topic or a broker. A value with a unit is always meant as it is.
     ///
-    /// Whole hours in seconds are rarely whole minutes in milliseconds: only 1,000 minutes and
-    /// their multiples are both. Records are rarely kept for less than a minute.
+    /// Whole hours in seconds are rarely a multiple of half a minute in milliseconds: only 25 hours
+    /// and their multiples are both. Records are rarely kept for less than a minute, but 1, 10 and
+    /// 100 are the usual ways to write "as briefly as possible".
     pub fn find(key: &str, value: &str) -> Option<Self> {
         const HOUR_IN_SECONDS: u64 = 3_600;
         const MINUTE_IN_MS: u64 = 60_000;
@@ -26,11 +27,23 @@ impl LikelySeconds {
         let number: u64 = value.trim().parse().ok()?;
         let is_in_ms = key.split(['.', '_']).any(|word| word == "ms");
         let is_hours =
-            number.is_multiple_of(HOUR_IN_SECONDS) && !number.is_multiple_of(MINUTE_IN_MS);
+            number.is_multiple_of(HOUR_IN_SECONDS) && !number.is_multiple_of(MINUTE_IN_MS / 2);
         let keeps_records = KEEPS_RECORDS.iter().any(|name| key.ends_with(name));
-        let is_short = keeps_records && number < MINUTE_IN_MS && !number.is_multiple_of(1_000);
+        let is_round = number.is_multiple_of(1_000) || [1, 10, 100].contains(&number);
+        let is_short = keeps_records && number < MINUTE_IN_MS && !is_round;
         (is_in_ms && number > 0 && (is_hours || is_short))
             .then(|| Self { key: key.to_owned(), number })
+    }
+
+    /// Says how to write both meanings.
+    pub fn refusal(&self) -> String {
+        let Self { key, number } = self;
+        let meant = Millis::new(number.saturating_mul(1_000));
+        let applied = rounded(*number);
+        format!(
+            "{key}={number} is in milliseconds, about {applied}, but looks like seconds; add a \
+             unit: {meant} if you mean seconds, or {number}ms"
+        )
     }
 }
 
@@ -75,6 +88,9 @@ mod tests {
             ("retention.ms", "3600000", false),
             ("retention.ms", "60000", false),
             ("retention.ms", "1000", false),
+            ("local.retention.ms", "1", false),
+            ("delete.retention.ms", "100", false),
+            ("share.record.lock.duration.ms", "90000", false),
             ("retention.ms", "0", false),
             ("retention.ms", "-1", false),
             ("retention.ms", "604800ms", false),

@@ -209,7 +209,7 @@ apis! {
     /// The clients that have recently sent records without a schema of their topic.
     DescribeInvalidRecords(DescribeInvalidRecordsRequest) = 104, "describe_invalid_records", 0..=1;
     /// A step of the merge of a deleted topic with the newer topic of its name.
-    MergeTopic(MergeTopicRequest) = 105, "merge_topic", 0..=0;
+    MergeTopic(MergeTopicRequest) = 105, "merge_topic", 0..=1;
     /// Reads, checks or appends the batches of a merge.
     MergePartition(MergePartitionRequest) = 106, "merge_partition", 0..=0;
     /// The positions of a group in both topics of a merge.

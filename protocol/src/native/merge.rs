@@ -7,7 +7,7 @@
 use bytes::Bytes;
 
 use super::wire::message;
-use super::{Api, ApiError, Request};
+use super::{Api, ApiError, ConfigEntry, Request};
 use crate::declare::enumeration;
 use crate::{BrokerId, Offset, PartitionIndex, TopicId};
 
@@ -65,10 +65,13 @@ message! {
     }
 
     /// The state of the merge after the step.
-    #[derive(Copy)]
     pub struct MergeTopicResponse {
         /// The number of the current hold, or 0.
         pub hold: u64,
+        /// The replication factor of the deleted topic, which the merged topic keeps.
+        pub replicas: u16 where version >= 1,
+        /// All settings of the deleted topic, which the merged topic keeps.
+        pub settings: Vec<ConfigEntry> where version >= 1,
     }
 }
 

@@ -13,7 +13,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{self, count, grouped};
 use thalweg_units::timestamp;
 
-use crate::confirm::ask_people;
+use crate::confirm::ask;
 use crate::serve;
 
 const KEEPS_ID: &str = "warning: --unsafe-alone keeps the cluster's id. If the other brokers still run anywhere, they stop as soon \
@@ -43,7 +43,7 @@ pub(crate) struct RecoverArgs {
     /// the original
     #[arg(long, conflicts_with = "forget_metadata")]
     new_cluster: bool,
-    /// Do not ask for confirmation on a terminal
+    /// Do not ask for confirmation; needed in scripts
     #[arg(short, long)]
     yes: bool,
     /// Move the metadata out of the way, for a broker that did not take part when the cluster was
@@ -135,7 +135,7 @@ impl RecoverArgs {
     }
 
     fn confirm(&self, console: &Console, question: &str) -> Result<(), Failure> {
-        if self.yes { Ok(()) } else { ask_people(console, question) }
+        if self.yes { Ok(()) } else { ask(console, question) }
     }
 }
 

@@ -11,7 +11,7 @@ use thalweg_config::Defaults;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::{topics, values};
 
-use crate::confirm::{ask_about, can_ask, note_losses};
+use crate::confirm::consent_to;
 use crate::connect::Connect;
 
 /// The names for completion. Only the controller decides which names and values are valid.
@@ -45,7 +45,7 @@ pub(crate) struct SetArgs {
     /// A setting to reset to its default, or to the value in the brokers' configurations
     #[arg(long = "reset", value_name = "KEY", add = ArgValueCandidates::new(keys))]
     resets: Vec<String>,
-    /// Do not ask for confirmation on a terminal if a default for topics deletes records
+    /// Do not ask for confirmation; needed in scripts if a default for topics deletes records
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -81,18 +81,10 @@ impl SetArgs {
         let settings = if self.settings.is_empty() && self.resets.is_empty() {
             admin.cluster_settings().await?
         } else {
-            let change = self.change(console)?;
+            let change = self.change()?;
             let losses = topics::losses_by_defaults(&admin, &self.settings, &self.resets).await;
-            let unasked = if !self.yes && can_ask(console) {
-                ask_about(console, &losses?)?;
-                Vec::new()
-            } else {
-                // Scripts go on, and need no right to describe the topics.
-                losses.unwrap_or_default()
-            };
-            let settings = admin.alter_cluster(change).await?;
-            note_losses(console, &unasked);
-            settings
+            consent_to(console, losses, self.yes)?;
+            admin.alter_cluster(change).await?
         };
         let settings: Vec<_> = settings.iter().map(shown).collect();
         if console.is_json() {
@@ -106,14 +98,11 @@ impl SetArgs {
         Ok(console.table(&table)?)
     }
 
-    fn change(&self, console: &Console) -> Result<AlterCluster, Failure> {
+    fn change(&self) -> Result<AlterCluster, Failure> {
         if let Some((key, _)) = self.settings.iter().find(|(key, _)| self.resets.contains(key)) {
             return Err(Failure::usage(format!("{key:?} is both set and reset; choose one")));
         }
-        let given = self.settings.iter().map(|(key, value)| (key, value));
-        for warning in topics::seconds_warnings(given) {
-            console.note(&warning);
-        }
+        topics::refuse_seconds(&self.settings)?;
         let change = self.resets.iter().fold(AlterCluster::new(), AlterCluster::reset);
         Ok(self.settings.iter().fold(change, |change, (key, value)| change.set(key, value)))
     }

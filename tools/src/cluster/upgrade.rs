@@ -8,7 +8,7 @@ use thalweg_command::console::Console;
 use thalweg_config::{Defaults, TRASH_MS};
 use thalweg_operations::failure::Failure;
 
-use crate::confirm::ask_people;
+use crate::confirm::{ask, can_ask};
 use crate::connect::Connect;
 
 /// Options of `thalweg cluster upgrade`.
@@ -50,11 +50,12 @@ impl UpgradeArgs {
         }
         let raises = former < version && !self.dry_run;
         if raises {
-            if !self.yes {
+            // No record is at stake, so a script goes on.
+            if !self.yes && can_ask(console) {
                 let question = format!(
                     "Raise the metadata version from {former} to {version}? No broker can be downgraded afterwards."
                 );
-                ask_people(console, &question)?;
+                ask(console, &question)?;
             }
             admin.upgrade_cluster().await?;
             if former < MAINTENANCE_SINCE {

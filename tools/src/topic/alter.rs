@@ -9,7 +9,7 @@ use thalweg_operations::topics::{self, Factor, TopicChange, TopicDone, insync_re
 use thalweg_operations::values;
 
 use crate::complete;
-use crate::confirm::{ask, ask_about, can_ask, note_losses};
+use crate::confirm::consent_to;
 use crate::connect::Connect;
 
 /// Options of `thalweg topic alter`.
@@ -35,8 +35,8 @@ pub(crate) struct AlterArgs {
     /// Only check whether the change is possible
     #[arg(long, visible_alias = "dry-run")]
     validate: bool,
-    /// Do not ask for confirmation on a terminal if the change deletes records or copies of them,
-    /// or lets the jobs of a key overtake each other
+    /// Do not ask for confirmation; needed in scripts if the change deletes records or copies of
+    /// them, or moves the keys of a compacted topic or an ordered backlog
     #[arg(short, long, conflicts_with = "validate")]
     yes: bool,
     #[command(flatten)]
@@ -53,7 +53,7 @@ impl AlterArgs {
         }
         let admin = self.connect.client()?.admin();
         let names = topics::select(&admin, &self.name).await?;
-        let asks = !self.validate && !self.yes && can_ask(console);
+        topics::refuse_seconds(&change.configs)?;
         if !self.validate {
             // Check all topics first: if one refuses the change, none is changed.
             let trial = TopicChange { validate: true, ..self.change() };
@@ -61,15 +61,8 @@ impl AlterArgs {
                 topics::alter(&admin, name, &trial).await?;
             }
         }
-        if asks {
-            ask_about(console, &topics::losses(&admin, &names, &change).await?)?;
-            self.confirm_lower_factor(&admin, &names, console).await?;
-            self.confirm_overtaking(&admin, &names, console).await?;
-        } else {
-            // Scripts go on, and need no right to describe the topics.
-            let losses = topics::losses(&admin, &names, &change).await;
-            note_losses(console, &losses.unwrap_or_default());
-        }
+        let losses = topics::losses(&admin, &names, &change).await;
+        consent_to(console, losses, self.yes || self.validate)?;
         for name in &names {
             self.alter(&admin, name, console).await?;
         }
@@ -101,47 +94,6 @@ impl AlterArgs {
             resets: self.resets.clone(),
             validate: self.validate,
         }
-    }
-
-    async fn confirm_overtaking(
-        &self,
-        admin: &Admin,
-        names: &[String],
-        console: &Console,
-    ) -> Result<(), Failure> {
-        if self.partitions.is_none() {
-            return Ok(());
-        }
-        let warnings = topics::overtaking_warnings(admin, names).await;
-        if warnings.is_empty() {
-            return Ok(());
-        }
-        console.note(&warnings.join("\n"));
-        ask(console, "Partitions cannot be removed again. Add them?")
-    }
-
-    async fn confirm_lower_factor(
-        &self,
-        admin: &Admin,
-        names: &[String],
-        console: &Console,
-    ) -> Result<(), Failure> {
-        let Some(Factor::Fixed(count)) = self.replication_factor else { return Ok(()) };
-        let mut lowered = Vec::new();
-        for name in names {
-            let former = admin.describe_topic_metadata(name).await?.replication_factor();
-            if usize::from(count.unsigned_abs()) < former {
-                lowered.push(format!("topic {name} from {former}"));
-            }
-        }
-        if lowered.is_empty() {
-            return Ok(());
-        }
-        let question = format!(
-            "Lower the replication factor of {} to {count}? This deletes copies of records.",
-            lowered.join(", ")
-        );
-        ask(console, &question)
     }
 }
 

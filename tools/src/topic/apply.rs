@@ -10,7 +10,7 @@ use thalweg_command::console::Console;
 use thalweg_operations::access::{self, ShownAcl, group_quota_warning};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::queues::QueueDifference;
-use thalweg_operations::topics::{self, moved_keys_note, seconds_warnings};
+use thalweg_operations::topics::{self, moved_keys_note};
 use thalweg_operations::values;
 
 use super::access_difference::{QuotaChange, ShownQuotaChange};
@@ -19,7 +19,7 @@ use super::plan::CheckedChanges;
 use super::rule_difference::RuleChange;
 use super::unlisted::KeptEntry;
 use super::wanted;
-use crate::confirm::{ask, note_losses};
+use crate::confirm::{ask, consent_to};
 use crate::connect::Connect;
 
 /// Options of `thalweg topic apply`.
@@ -105,11 +105,6 @@ pub(crate) struct ApplyJson<'a> {
 impl ApplyArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let wanted = wanted::read(&self.file)?;
-        for topic in &wanted.topics {
-            for warning in seconds_warnings(&topic.configs) {
-                console.note(&warning);
-            }
-        }
         if let Some(warning) = wanted.quotas.iter().find_map(|it| group_quota_warning(&it.entity)) {
             console.note(warning);
         }
@@ -124,12 +119,7 @@ impl ApplyArgs {
             note_unlisted_acls(&plan, console);
         }
         note_unknown_users(&plan, console);
-        let changed = plan.changed_topics();
-        note_moved_keys(&admin, &changed, console).await;
-        for difference in changed.iter().filter(|it| !it.is_new) {
-            let names = std::slice::from_ref(&difference.topic);
-            note_losses(console, &topics::losses(&admin, names, &difference.new_settings()).await?);
-        }
+        note_losses(&admin, &plan, console).await?;
         let is_applied = !self.dry_run && plan.is_change();
         if is_applied {
             if !self.yes {
@@ -157,16 +147,20 @@ impl ApplyArgs {
     }
 }
 
-async fn note_moved_keys(admin: &Admin, changed: &[&Difference], console: &Console) {
-    let growing = changed.iter().filter(|difference| difference.adds_partitions());
-    let names: Vec<_> = growing.map(|difference| difference.topic.clone()).collect();
-    if names.is_empty() {
-        return;
+/// The question about the whole file covers these losses.
+async fn note_losses(
+    admin: &Admin,
+    plan: &CheckedChanges,
+    console: &Console,
+) -> Result<(), Failure> {
+    for difference in plan.changed_topics().into_iter().filter(|it| !it.is_new) {
+        if difference.adds_partitions() {
+            console.note(&moved_keys_note(&difference.topic));
+        }
+        let names = std::slice::from_ref(&difference.topic);
+        consent_to(console, topics::losses(admin, names, &difference.as_change()).await, true)?;
     }
-    let notes = names.iter().map(|name| moved_keys_note(name));
-    for text in notes.chain(topics::overtaking_warnings(admin, &names).await) {
-        console.note(&text);
-    }
+    Ok(())
 }
 
 /// A user who deletes a topic from a queue in the file must not take its jobs for ended.

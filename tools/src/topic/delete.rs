@@ -15,7 +15,7 @@ use thalweg_operations::topics::{
 use thalweg_operations::{trash, values};
 
 use crate::complete;
-use crate::confirm::{agree, ask, can_ask, confirm};
+use crate::confirm::{agree, ask, ask_about, can_ask, confirm};
 use crate::connect::Connect;
 
 /// Options of `thalweg topic delete`.
@@ -50,7 +50,7 @@ pub(crate) struct DeleteRecordsArgs {
     /// The partition (default: all of them)
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
     partition: Option<i32>,
-    /// Do not ask for confirmation on a terminal; needed in scripts, except with an offset
+    /// Do not ask for confirmation; needed in scripts, except with an offset in one partition
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]
@@ -120,10 +120,16 @@ impl DeleteRecordsArgs {
         topics::refuse_protected(&admin, std::slice::from_ref(&self.name)).await?;
         let mut plan =
             topics::plan_deletion(&admin, &self.name, self.partition, self.before.0).await?;
-        // A script needs no confirmation for an offset, which names exactly the records that go.
-        if !self.yes && (!matches!(self.before.0, StartAt::Offset(_)) || can_ask(console)) {
+        // In one partition, an offset names exactly the records that go.
+        let is_exact = matches!(self.before.0, StartAt::Offset(_)) && plan.len() == 1;
+        if !self.yes && (!is_exact || can_ask(console)) {
             let preview = DeletionPreview::of(&admin, &self.name, &plan).await?;
-            self.confirm(preview.records, console)?;
+            match self.before.0 {
+                StartAt::Offset(offset) if !is_exact => {
+                    ask_about(console, &topics::losses_by_offset(&self.name, offset, &preview))?;
+                }
+                _ => self.confirm(preview.records, console)?,
+            }
             plan = preview.plan();
         }
         let full_disks = FullDisks::of_topic(&admin, &self.name).await;

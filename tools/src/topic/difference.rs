@@ -3,7 +3,7 @@
 use serde::Serialize;
 use thalweg_client::{AlterTopic, DescribedTopic, NewTopic};
 use thalweg_config::Durability;
-use thalweg_operations::topics::TopicChange;
+use thalweg_operations::topics::{Factor, TopicChange};
 
 use super::wanted::WantedTopic;
 
@@ -81,10 +81,14 @@ impl Difference {
         !self.is_new && self.settings.iter().any(|it| it.key == PARTITIONS)
     }
 
-    /// The settings that the file has for the topic.
-    pub(super) fn new_settings(&self) -> TopicChange {
-        let configs = self.wanted.configs.clone().into_iter().collect();
-        TopicChange { configs, ..TopicChange::default() }
+    /// The change of an existing topic.
+    pub(super) fn as_change(&self) -> TopicChange {
+        TopicChange {
+            partitions: self.wanted.partitions,
+            replication_factor: self.wanted.replication_factor.map(Factor::Fixed),
+            configs: self.changed_configs(),
+            ..TopicChange::default()
+        }
     }
 
     /// The settings that the request names, with their new values.

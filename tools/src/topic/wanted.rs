@@ -11,6 +11,7 @@ use thalweg_config::{TopicOverrides, TopicRule, TopicRuleError};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::queues::{QueueOptions, QueueRequest};
 use thalweg_operations::text;
+use thalweg_operations::topics::seconds_refusal;
 use toml::de::{DeTable, DeValue};
 use toml::{Spanned, Table, Value};
 
@@ -191,6 +192,9 @@ fn rules_of(table: &Table) -> Result<Vec<TopicRule>, String> {
 }
 
 fn parse_rule(key: &str, pattern: &str, value: &str) -> Result<TopicRule, String> {
+    if let Some(refusal) = seconds_refusal(key, value) {
+        return Err(refusal);
+    }
     match TopicRule::parse(&format!("{key}.{pattern}"), value) {
         // The end of a misspelled key must not become the start of the pattern.
         Ok(rule) if rule.pattern.to_string() == pattern => Ok(rule),
@@ -260,6 +264,9 @@ fn parse_topics(text: &str, tables: Vec<Written>) -> Result<Vec<WantedTopic>, St
         let mut settings = Vec::new();
         for (key, value) in flatten("", &it.config) {
             let value = text_of(value).map_err(|problem| of_setting(&key, &problem))?;
+            if let Some(refusal) = seconds_refusal(&key, &value) {
+                return Err(of_setting(&key, &refusal));
+            }
             settings.push((key, value));
         }
         let mut configs = TopicOverrides::new();

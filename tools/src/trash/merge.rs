@@ -10,15 +10,18 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::trash::{MergedTopic, TrashEntry};
 use thalweg_operations::values;
 
+use crate::confirm::consent_to;
 use crate::migrate::StatusLine;
 
 const REPEAT: &str = "the newer topic keeps the name, and the same command continues the merge";
+const KEEP_APART: &str = "--displace NAME or --as NAME keeps both topics with their settings";
 
 /// Says what the merge will do, and does it unless this is a dry run.
 pub(super) async fn merge(
     admin: &Admin,
     entry: &TrashEntry,
     is_dry_run: bool,
+    has_consent: bool,
     signals: &mut EndSignals,
     console: &Console,
 ) -> Result<MergedTopic, Failure> {
@@ -34,6 +37,12 @@ pub(super) async fn merge(
         _ = signals.next() => return Err(Failure::failed("interrupted")),
     };
     line.take();
+    let effects = merge.effects().await?;
+    for dropped in &effects.dropped_settings {
+        console.note(&format!("note: {dropped}"));
+    }
+    let consent = consent_to(console, Ok(effects.losses), has_consent || is_dry_run);
+    consent.map_err(|it| it.with_hint(KEEP_APART))?;
     if !is_dry_run {
         let records = values::count(planned.result.records, "record");
         console.note(&format!("appending {records} of the newer topic {}", entry.topic));

@@ -38,6 +38,10 @@ pub(crate) struct RestoreArgs {
     /// Give this name to the newer topic that has taken the former name; it keeps its records
     #[arg(long, value_name = "NAME", conflicts_with = "name")]
     displace: Option<String>,
+    /// Do not ask for confirmation; needed in scripts if a merge puts the newer records under
+    /// settings that keep less
+    #[arg(short, long, conflicts_with = "dry_run")]
+    yes: bool,
     #[command(flatten)]
     connect: Connect,
 }
@@ -115,7 +119,8 @@ impl RestoreArgs {
         let mut result = RestoredTopic { dry_run: self.dry_run, ..RestoredTopic::of(entry) };
         match signals {
             Some(signals) if trash::is_taken(admin, &entry.topic).await => {
-                result.merged = Some(merge(admin, entry, self.dry_run, signals, console).await?);
+                let merged = merge(admin, entry, self.dry_run, self.yes, signals, console).await?;
+                result.merged = Some(merged);
             }
             _ if self.dry_run => {}
             _ => {

@@ -18,7 +18,7 @@ fn copy_folder(from: &Path, to: &Path) {
 
 fn new_cluster(folders: &[&Path]) -> Ran {
     let mut command = thalweg();
-    command.args(["cluster", "recover", "--new-cluster"]);
+    command.args(["cluster", "recover", "--new-cluster", "--yes"]);
     for folder in folders {
         command.arg("--data-dir").arg(folder);
     }

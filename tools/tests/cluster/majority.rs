@@ -81,7 +81,7 @@ async fn lost_majority_is_named_and_records_stay_readable() {
     let (survivor, lost) = lose_majority(&mut cluster, &admin, 1).await;
     names_the_problem(cluster.broker(survivor), lost, "is among them").await;
     // One voter is lost, one runs and one is only stopped: a start is enough.
-    let recover = ["cluster", "recover", "--unsafe-alone", "--data-dir"];
+    let recover = ["cluster", "recover", "--unsafe-alone", "--yes", "--data-dir"];
     run(thalweg().args(recover).arg(cluster.data(lost[0])), b"")
         .failed(1, &["with it 2 of the 3 voters would run", "that restores the majority"]);
     cluster.start_together(&lost[..1]);

@@ -62,7 +62,7 @@ async fn placement_that_needs_one_rack_is_announced() {
     let drained = run(&first, "cluster drain 3 --dry-run").good().stderr;
     assert!(drained.contains(&format!("after this drain, {loss} 1 partition")), "{drained}");
 
-    let lowered = run(&first, "topic alter orders --replication-factor 2").good().stderr;
+    let lowered = run(&first, "topic alter orders --replication-factor 2 --yes").good().stderr;
     let remedy = "topic alter orders --config min.insync.replicas=1";
     assert!(lowered.contains(remedy), "{lowered}");
     until_check_says(&first, "min.insync.replicas asks for all replicas").await;

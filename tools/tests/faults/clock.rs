@@ -172,7 +172,7 @@ fn step_of_seconds_stops_no_expiry_and_fails_no_check() {
     broker.run_with(&["produce", TOPIC], b"one\n").good();
     shim.shift_clock(30);
     broker.log_until("the clock has jumped ahead");
-    broker.run(&["topic", "alter", TOPIC, "--config", "retention.ms=1ms"]).good();
+    broker.run(&["topic", "alter", TOPIC, "--config", "retention.ms=1ms", "--yes"]).good();
     broker.metrics_until("a deletion", |now| now.sum("thalweg_removed_segments_total", "") > 0.0);
     let checked = broker.run(&["cluster", "check", "--output", "json"]).good().stdout;
     assert!(checked.contains("expiry-delayed"), "{checked}");

@@ -138,7 +138,7 @@ impl Month {
     /// Changes `retention.ms` of the plain topic.
     pub fn set_retention(&mut self, retention: Duration) {
         let ms = retention.as_millis();
-        self.fleet.run(&format!("topic alter {PLAIN} --config retention.ms={ms}")).good();
+        self.fleet.run(&format!("topic alter {PLAIN} --config retention.ms={ms} --yes")).good();
         self.update_retention();
         self.retention.of_plain_topic = retention;
     }

@@ -298,7 +298,7 @@ fn full_disks(month: &mut Month) {
 /// A topic floods the disks until it is stopped, and resumes with a lower retention.
 fn flood(month: &mut Month) {
     begin_flood(month);
-    month.fleet.run(&format!("topic alter {FLOOD} --config retention.bytes=1MiB")).good();
+    month.fleet.run(&format!("topic alter {FLOOD} --config retention.bytes=1MiB --yes")).good();
     end_flood(month);
 }
 

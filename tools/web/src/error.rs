@@ -50,6 +50,14 @@ impl HttpError {
         Self::new(StatusCode::BAD_REQUEST, "invalid_request", message.into().for_http())
     }
 
+    /// The refusal of a change that has losses, for a request without `yes`.
+    pub(crate) fn consent_required(losses: &[String]) -> Self {
+        let losses = wording::with_parameters(&losses.join(" "));
+        let message =
+            format!("nothing was changed; to go on, add `yes=true`. After this change: {losses}");
+        Self::new(StatusCode::CONFLICT, "consent_required", message)
+    }
+
     pub(crate) fn not_found(message: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, "not_found", message)
     }

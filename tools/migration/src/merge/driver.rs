@@ -14,6 +14,7 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use thalweg_client::Admin;
+use thalweg_operations::topics::MergeEffects;
 use thalweg_operations::trash::{MergedTopic, TrashEntry};
 use thalweg_operations::{Failure, Warned};
 use thalweg_protocol::native::{MergeLog, MergeStep};
@@ -88,8 +89,13 @@ impl<'a> Merge<'a> {
         })
     }
 
-    /// Merges the topics, after a successful [`Self::check`]. If this future is dropped, call
-    /// [`Self::release`].
+    /// The settings and the records that the newer topic would lose.
+    pub fn effects(&self) -> LocalBoxFuture<'_, Result<MergeEffects, Failure>> {
+        Box::pin(self.pair.effects())
+    }
+
+    /// Merges the topics, after a successful [`Self::check`] and the user's consent to the
+    /// [effects](Self::effects). If this future is dropped, call [`Self::release`].
     pub fn run(&self) -> LocalBoxFuture<'_, Result<Warned<MergedTopic>, Failure>> {
         Box::pin(async move {
             self.pair.step(MergeStep::Begin, 0).await?;

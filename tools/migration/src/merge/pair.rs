@@ -4,6 +4,7 @@ use std::cell::Cell;
 
 use bytes::Bytes;
 use thalweg_client::{Admin, AdminError};
+use thalweg_operations::topics::{MergeEffects, merge_effects};
 use thalweg_operations::{Failure, FailureKind};
 use thalweg_protocol::batch::{Batch, BatchReader};
 use thalweg_protocol::native::{
@@ -59,6 +60,15 @@ impl MergedPair<'_> {
     pub(super) async fn step(&self, step: MergeStep, hold: u64) -> Result<u64, Failure> {
         let request = MergeTopicRequest { topic: self.deleted, newer: self.newer, step, hold };
         Ok(self.admin.merge_topic(request).await?.hold)
+    }
+
+    /// The effects of the deleted topic's settings on the newer topic.
+    pub(super) async fn effects(&self) -> Result<MergeEffects, Failure> {
+        let step = MergeStep::Check;
+        let request = MergeTopicRequest { topic: self.deleted, newer: self.newer, step, hold: 0 };
+        let deleted = self.admin.merge_topic(request).await?;
+        let settings = deleted.settings.into_iter().map(|it| (it.key, it.value)).collect();
+        merge_effects(self.admin, &self.name, &settings, deleted.replicas.into()).await
     }
 
     pub(super) fn log(&self, topic: TopicId, partition: PartitionIndex) -> MergedLog<'_> {

@@ -17,7 +17,6 @@ use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::groups::QueueSettings;
 use crate::results::Warned;
-use crate::topics::seconds_warnings;
 use crate::values::{self, ms};
 
 const NAME_BYTES_MAX: usize = 255;
@@ -241,7 +240,6 @@ async fn apply(
         admin.create_queue(queue).await?;
     }
     let result = QueueDone { created_topics, ..QueueDone::new(group, topics, &settings) };
-    warnings.extend(seconds_warnings(options.configs.iter().map(|(key, value)| (key, value))));
     Ok(Warned { result, warnings })
 }
 

@@ -77,6 +77,7 @@ impl QueueOptions {
 
     /// The settings that these options and `resets` name. Each may be named only once.
     pub(super) fn changes(&self, resets: &[String]) -> Result<Changes, Failure> {
+        settings::refuse_seconds(&self.configs)?;
         let time = |name: &str, text: Option<&str>| -> Result<Option<String>, Failure> {
             let Some(text) = text else { return Ok(None) };
             let time =

@@ -10,11 +10,9 @@ use serde_json::Value;
 use thalweg_client::{Admin, AdminError, AlterTopic, ErrorCode};
 use thalweg_config::SCHEMA_REGISTRY;
 
-use super::key_order::{moved_keys_note, overtaking_warnings};
+use super::key_order::moved_keys_note;
 use super::protection::{kept_retention_note, retention_to_keep};
-use super::settings::{
-    self, MINIMUM, Settings, minimum_warning, no_spare_warning, seconds_warnings,
-};
+use super::settings::{self, MINIMUM, Settings, minimum_warning, no_spare_warning, refuse_seconds};
 use crate::cluster::FullDisks;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
@@ -144,6 +142,7 @@ impl TopicChange {
     }
 }
 
+/// The caller must have the user's consent to the [`losses`](super::losses) of the change.
 pub fn alter<'a>(
     admin: &'a Admin,
     topic: &'a str,
@@ -156,15 +155,10 @@ pub fn alter<'a>(
             ));
         }
         settings::check_counts(change.partitions, None)?;
+        refuse_seconds(&change.configs)?;
         let may_delete = !change.validate && change.concerns_retention();
         let full_disks =
             if may_delete { Some(FullDisks::of_topic(admin, topic).await) } else { None };
-        let mut key_warnings = Vec::new();
-        if change.partitions.is_some() {
-            key_warnings.push(moved_keys_note(topic));
-            // Before the change, because the lag of new partitions is unknown at first.
-            key_warnings.extend(overtaking_warnings(admin, &[topic.to_owned()]).await);
-        }
         let factor_warning = change.lower_factor_warning(admin, topic).await;
         let mut kept = retention_to_keep(admin, Some(topic), &change.configs).await;
         kept.retain(|key, _| !change.resets.contains(key));
@@ -176,8 +170,7 @@ pub fn alter<'a>(
             (admin.alter_topic(request).await, "altered")
         };
         altered.map_err(|error| change.failure(error))?;
-        let mut warnings = seconds_warnings(change.configs.iter().map(|(key, value)| (key, value)));
-        warnings.extend(key_warnings);
+        let mut warnings = Vec::from_iter(change.partitions.map(|_| moved_keys_note(topic)));
         warnings.extend(factor_warning);
         warnings.extend(kept_retention_note(topic, &kept));
         let sets_minimum = change.configs.iter().any(|(key, _)| key == MINIMUM);

@@ -8,7 +8,7 @@ use thalweg_client::{Admin, CreatedTopic, DescribedTopic, ErrorCode, NewTopic};
 use super::existing::check_existing;
 use super::list::TopicSummary;
 use super::protection::{kept_retention_note, retention_to_keep};
-use super::settings::{self, Settings, insync_replicas_min, minimum_warning, seconds_warnings};
+use super::settings::{self, Settings, insync_replicas_min, minimum_warning, refuse_seconds};
 use crate::failure::Failure;
 use crate::results::Warned;
 
@@ -71,8 +71,8 @@ pub fn create<'a>(
     request: &'a TopicRequest,
 ) -> BoxFuture<'a, Result<Warned<TopicCreation>, Failure>> {
     Box::pin(async move {
-        let mut warnings =
-            seconds_warnings(request.configs.iter().map(|(key, value)| (key, value)));
+        refuse_seconds(&request.configs)?;
+        let mut warnings = Vec::new();
         let topic = request.new_topic()?;
         let kept = retention_to_keep(admin, None, &request.configs).await;
         let topic = kept.iter().fold(topic, |topic, (key, value)| topic.config(key, value));

@@ -12,11 +12,11 @@ use tokio::time::timeout;
 
 use crate::{Failure, values};
 
-/// The time for finding the queues of a topic. The change does not depend on them.
-const LOOKUP_MAX: Duration = Duration::from_secs(5);
+/// The time for finding the queues of a topic.
+pub(super) const LOOKUP_MAX: Duration = Duration::from_secs(5);
 
 /// The most queues that one request describes, so that its response stays small.
-const DESCRIBED_MAX: usize = 100;
+pub(super) const DESCRIBED_MAX: usize = 100;
 
 /// The order and the compaction of a key's records hold only within a partition.
 pub fn moved_keys_note(topic: &str) -> String {
@@ -27,7 +27,7 @@ pub fn moved_keys_note(topic: &str) -> String {
 
 /// A warning for each ordered queue that has a backlog in one of these topics, among the queues
 /// whose settings the user may see. If the brokers do not tell, the only warning says so.
-pub fn overtaking_warnings<'a>(
+pub(super) fn overtaking_warnings<'a>(
     admin: &'a Admin,
     topics: &'a [String],
 ) -> BoxFuture<'a, Vec<String>> {
@@ -39,7 +39,7 @@ pub fn overtaking_warnings<'a>(
             Err(_) => format!("no answer within {}", values::span(LOOKUP_MAX)),
         };
         vec![format!(
-            "warning: it is not known whether an ordered queue has a backlog, which new jobs could overtake: {reason}"
+            "It is not known whether an ordered queue has a backlog, which new jobs could overtake: {reason}"
         )]
     })
 }
@@ -71,7 +71,7 @@ fn warning(queue: &DescribedGroup, topic: &str) -> Option<String> {
         (_, false) => format!("at least {}", values::count(jobs, "job")),
     };
     Some(format!(
-        "warning: queue {} keeps keys in order, and has a backlog of {backlog} in topic {topic}. With more partitions, new jobs \
+        "The queue {} keeps keys in order, and has a backlog of {backlog} in topic {topic}. With more partitions, new jobs \
          of a key can overtake its older jobs, or run beside them. To keep the order, stop the producers until the backlog is \
          finished.",
         queue.group

@@ -1,28 +1,39 @@
-//! Says which records a change of settings deletes, so that people can be asked first.
+//! Says what a change would delete or break, so that the user can be asked first.
 //!
-//! A change counts if it keeps less than before and the topic has records, even if none of them is
-//! due yet. Retention may keep a tenth more, so all numbers are upper bounds.
+//! A *loss* is one sentence about such an effect. A change without losses needs no consent, and a
+//! check that could not be made is a loss, too.
+//!
+//! A limit that the user names is a loss only if stored records exceed it now, or within 12 hours.
+//! A limit that comes with something else, such as a reset, another policy or a merge, is a loss
+//! whenever the topic has records: the user has not chosen it. Retention may keep a tenth more, so
+//! all numbers are upper bounds.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use thalweg_client::{
-    Admin, ConfigSource, DescribedPartition, DescribedTopic, Offset, OffsetQuery, PartitionIndex,
-    TimestampMs,
+    Admin, ConfigSource, DescribedPartition, DescribedTopic, ErrorCode, Offset, OffsetQuery,
+    PartitionIndex, TimestampMs,
 };
 use thalweg_config::{
     Defaults, REMOTE_STORAGE_ENABLE, Restriction, TopicConfig, TopicOverrides, restrictions,
 };
-use thalweg_safeguards::RetentionLimits;
 
-use super::alter::TopicChange;
+use super::alter::{Factor, TopicChange};
 use super::count::RecordCount;
-use super::settings::applied_defaults;
-use super::units::Quantity;
+use super::delete::DeletionPreview;
+use super::holds::may_be_held;
+use super::key_order::overtaking_warnings;
+use super::list::count_hidden;
+use super::settings::broker_settings;
+use super::units::{Quantity, readable_value};
 use crate::clock::wall_clock;
-use crate::remote::Tiers;
+use crate::remote::{Tiers, is_tiered};
 use crate::{Failure, values};
+
+const RETENTION_BYTES: &str = "retention.bytes";
+const RETENTION_MS: &str = "retention.ms";
 
 /// The settings that decide which records a topic keeps.
 const DECISIVE: [&str; 6] = [
@@ -30,17 +41,32 @@ const DECISIVE: [&str; 6] = [
     "delete.retention.ms",
     "min.compaction.lag.ms",
     REMOTE_STORAGE_ENABLE,
-    "retention.bytes",
-    "retention.ms",
+    RETENTION_BYTES,
+    RETENTION_MS,
 ];
+
+const HOUR_MS: u64 = 3_600_000;
+
+/// Records that are due within this time may go before anybody notices a mistake.
+const SOON_MS: u64 = 12 * HOUR_MS;
 
 /// The time for finding the old records of a topic. After it, all records count as old.
 const LOOKUP_MAX: Duration = Duration::from_secs(2);
 
-/// New values of decisive settings. `None` stands for a default that is not known.
-type NewValues = BTreeMap<String, Option<String>>;
+/// The new value of a decisive setting.
+#[derive(Clone, Debug)]
+enum NewValue {
+    /// The user has written it.
+    Named(String),
+    /// It comes with a reset or a merge.
+    Implied(String),
+    /// It is a default that no broker tells.
+    Unknown,
+}
 
-/// One sentence for each way in which the change deletes records of one of these topics.
+type NewValues = BTreeMap<String, NewValue>;
+
+/// The losses by a change of these topics: by its settings, its replicas and its partitions.
 pub fn losses<'a>(
     admin: &'a Admin,
     topics: &'a [String],
@@ -48,151 +74,322 @@ pub fn losses<'a>(
 ) -> BoxFuture<'a, Result<Vec<String>, Failure>> {
     Box::pin(async move {
         let set = change.configs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        let mut new = decisive(set, change.resets.iter().map(String::as_str));
-        if new.is_empty() {
+        let resets = change.resets.iter().map(String::as_str);
+        let new = new_values(admin, set, resets, |_| true).await;
+        let replicas = match change.replication_factor {
+            Some(Factor::Fixed(count)) => Some(usize::from(count.unsigned_abs())),
+            _ => None,
+        };
+        if new.is_empty() && replicas.is_none() && change.partitions.is_none() {
             return Ok(Vec::new());
         }
-        if new.values().any(Option::is_none) {
-            let defaults = applied_defaults(admin).await.unwrap_or_default();
-            for (key, value) in new.iter_mut().filter(|(_, value)| value.is_none()) {
-                *value = defaults.get(&Defaults::name_of(key)).cloned();
-            }
-        }
         let mut losses = Vec::new();
+        let mut growing = Vec::new();
         for name in topics {
             let topic = admin.describe_topic(name).await?;
             let mut new = new.clone();
-            new.retain(|key, _| !change.resets.contains(key) || sets_itself(&topic, key));
-            losses.extend(of_topic(admin, &topic, &new).await);
+            new.retain(|key, value| {
+                !matches!(value, NewValue::Unknown) || sets_itself(&topic, key)
+            });
+            let mut effects = by_settings(admin, &topic, &new).await;
+            effects.extend(replicas.and_then(|count| by_replicas(&topic, count)));
+            let partitions = change.partitions.and_then(|count| usize::try_from(count).ok());
+            if partitions.is_some_and(|count| count > topic.partitions.len()) {
+                effects.extend(by_partitions(&topic, &new));
+                growing.push(name.clone());
+            }
+            losses.extend(sentences(&topic, &effects));
+        }
+        if !growing.is_empty() {
+            losses.extend(overtaking_warnings(admin, &growing).await);
         }
         Ok(losses)
     })
 }
 
-/// Like [`losses`], for a change of the cluster's settings, among which are the defaults of all
-/// topics.
-pub async fn losses_by_defaults(
-    admin: &Admin,
-    settings: &[(String, String)],
-    resets: &[String],
-) -> Result<Vec<String>, Failure> {
-    let set =
-        settings.iter().filter_map(|(name, value)| Some((Defaults::topic_key(name)?, &**value)));
-    let new = decisive(set, resets.iter().filter_map(|name| Defaults::topic_key(name)));
-    if new.is_empty() {
-        return Ok(Vec::new());
-    }
-    let mut losses = Vec::new();
-    for topic in admin.describe_topics().await?.iter().filter(|topic| !topic.internal) {
-        let mut new = new.clone();
-        new.retain(|key, _| !sets_itself(topic, key));
-        losses.extend(of_topic(admin, topic, &new).await);
-    }
-    Ok(losses)
+/// The losses by a change of the cluster's settings, among which are the defaults of all topics.
+pub fn losses_by_defaults<'a>(
+    admin: &'a Admin,
+    settings: &'a [(String, String)],
+    resets: &'a [String],
+) -> BoxFuture<'a, Result<Vec<String>, Failure>> {
+    Box::pin(async move {
+        let set = settings
+            .iter()
+            .filter_map(|(name, value)| Some((Defaults::topic_key(name)?, &**value)));
+        let resets = resets.iter().filter_map(|name| Defaults::topic_key(name));
+        // A broker does not tell the value that the cluster's value hides.
+        let mut new = new_values(admin, set, resets, |source| source != "cluster").await;
+        // No default ends the tiering of a topic.
+        new.remove(REMOTE_STORAGE_ENABLE);
+        if new.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut losses = Vec::new();
+        for topic in admin.describe_topics().await?.iter().filter(|topic| !topic.internal) {
+            let mut new = new.clone();
+            new.retain(|key, _| !sets_itself(topic, key));
+            losses.extend(sentences(topic, &by_settings(admin, topic, &new).await));
+        }
+        let hidden = match count_hidden(admin).await {
+            Ok(0) => return Ok(losses),
+            Ok(count) => values::count(count, "topic"),
+            Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => "Topics".to_owned(),
+            Err(error) => return Err(error.into()),
+        };
+        losses.push(format!("{hidden} that you may not describe could lose records."));
+        Ok(losses)
+    })
 }
 
-fn decisive<'a>(
+/// The loss by deleting below one offset in all partitions of a topic. In one partition, an offset
+/// names exactly the records that go.
+pub fn losses_by_offset(topic: &str, offset: Offset, preview: &DeletionPreview) -> Vec<String> {
+    let partitions = preview.ranges.len();
+    let is_loss = partitions > 1 && !preview.records.is_zero();
+    Vec::from_iter(is_loss.then(|| {
+        format!(
+            "Topic {topic} loses {}: offset {offset} applies to all its {partitions} partitions, \
+             although each has its own offsets. `--partition` chooses one.",
+            preview.records
+        )
+    }))
+}
+
+/// The effects of a merge on the newer topic, whose records it appends to the deleted topic.
+#[derive(Debug, Default)]
+pub struct MergeEffects {
+    /// A sentence for each setting of the newer topic that the deleted topic does not share.
+    pub dropped_settings: Vec<String>,
+    pub losses: Vec<String>,
+}
+
+/// `settings` and `replicas` are those of the deleted topic, and empty if the controller does not
+/// tell them.
+pub fn merge_effects<'a>(
+    admin: &'a Admin,
+    name: &'a str,
+    settings: &'a BTreeMap<String, String>,
+    replicas: usize,
+) -> BoxFuture<'a, Result<MergeEffects, Failure>> {
+    Box::pin(async move {
+        let newer = admin.describe_topic(name).await?;
+        if settings.is_empty() {
+            let effect = "gets the settings of the deleted topic, which the controller's release \
+                          does not tell, and which may keep less";
+            let losses = sentences(&newer, &[effect.to_owned()]);
+            return Ok(MergeEffects { losses, ..MergeEffects::default() });
+        }
+        let dropped = newer.configs.iter().filter(|it| settings.get(&it.key) != Some(&it.value));
+        let dropped = dropped.map(|config| {
+            let key = &config.key;
+            let older = settings.get(key).map(|value| readable_value(key, value));
+            format!(
+                "the merge drops {key}={} of the newer topic; the deleted topic has {}",
+                readable_value(key, &config.value),
+                older.as_deref().unwrap_or("no such setting")
+            )
+        });
+        let dropped_settings = dropped.collect();
+        // The merge also copies the records that are only in the store.
+        let decisive = settings.iter().filter(|(key, _)| {
+            DECISIVE.contains(&key.as_str()) && key.as_str() != REMOTE_STORAGE_ENABLE
+        });
+        let new: NewValues =
+            decisive.map(|(key, value)| (key.clone(), NewValue::Implied(value.clone()))).collect();
+        let mut effects = by_settings(admin, &newer, &new).await;
+        effects.extend(by_replicas(&newer, replicas));
+        Ok(MergeEffects { dropped_settings, losses: sentences(&newer, &effects) })
+    })
+}
+
+/// The decisive settings of a change. A reset gets the value that the brokers apply, if that value
+/// has a source that `outlasts_reset`.
+fn new_values<'a>(
+    admin: &'a Admin,
     set: impl Iterator<Item = (&'a str, &'a str)>,
     resets: impl Iterator<Item = &'a str>,
-) -> NewValues {
-    // No default makes an existing topic tiered.
-    let resets = resets.map(|key| (key, (key == REMOTE_STORAGE_ENABLE).then_some("false")));
-    let all = set.map(|(key, value)| (key, Some(value))).chain(resets);
-    let decisive = all.filter(|(key, _)| DECISIVE.contains(key));
-    decisive.map(|(key, value)| (key.to_owned(), value.map(str::to_owned))).collect()
+    outlasts_reset: fn(&str) -> bool,
+) -> BoxFuture<'a, NewValues> {
+    let set = set.filter(|(key, _)| DECISIVE.contains(key));
+    let mut new: NewValues =
+        set.map(|(key, value)| (key.to_owned(), NewValue::Named(value.to_owned()))).collect();
+    let resets: Vec<&str> = resets.filter(|key| DECISIVE.contains(key)).collect();
+    Box::pin(async move {
+        if resets.is_empty() {
+            return new;
+        }
+        let applied = broker_settings(admin).await.unwrap_or_default();
+        for key in resets {
+            let name = Defaults::name_of(key);
+            let default = applied.iter().find(|it| it.key == name && outlasts_reset(&it.source));
+            let value = match default {
+                // No default makes an existing topic tiered.
+                _ if key == REMOTE_STORAGE_ENABLE => NewValue::Implied("false".to_owned()),
+                Some(default) => NewValue::Implied(default.value.clone()),
+                None => NewValue::Unknown,
+            };
+            new.insert(key.to_owned(), value);
+        }
+        new
+    })
+}
+
+fn source_of(topic: &DescribedTopic, key: &str) -> Option<ConfigSource> {
+    topic.configs.iter().find(|config| config.key == key).map(|config| config.source)
 }
 
 fn sets_itself(topic: &DescribedTopic, key: &str) -> bool {
-    topic.configs.iter().any(|config| config.key == key && config.source == ConfigSource::Topic)
+    source_of(topic, key) == Some(ConfigSource::Topic)
 }
 
-async fn of_topic(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> Vec<String> {
-    let name = &topic.name;
+/// A topic without records loses nothing.
+fn sentences(topic: &DescribedTopic, effects: &[String]) -> Vec<String> {
     let records = RecordCount::of(topic);
-    if records.is_zero() {
-        return Vec::new();
-    }
+    let effects = effects.iter().filter(|_| !records.is_zero());
+    effects.map(|effect| format!("Topic {}, with {records}, {effect}.", topic.name)).collect()
+}
+
+/// The topic's settings with these new values.
+fn resolve(topic: &DescribedTopic, new: &NewValues) -> TopicConfig {
     let mut entries: BTreeMap<_, _> =
         topic.configs.iter().map(|config| (config.key.clone(), config.value.clone())).collect();
-    let before = TopicConfig::resolve(&TopicOverrides::new(), &entries);
-    let mut effects = Vec::new();
     for (key, value) in new {
-        match value {
-            Some(value) => drop(entries.insert(key.clone(), value.clone())),
-            None => effects.push(format!(
-                "gets the brokers' default for {key}, which is not known here and may keep less"
-            )),
+        if let NewValue::Named(value) | NewValue::Implied(value) = value {
+            entries.insert(key.clone(), value.clone());
         }
     }
-    let after = TopicConfig::resolve(&TopicOverrides::new(), &entries);
+    TopicConfig::resolve(&TopicOverrides::new(), &entries)
+}
+
+fn by_replicas(topic: &DescribedTopic, count: usize) -> Option<String> {
+    let former = topic.replication_factor();
+    (count < former).then(|| format!("keeps only {count} of the {former} copies of each record"))
+}
+
+/// Compaction replaces a value only within its partition.
+fn by_partitions(topic: &DescribedTopic, new: &NewValues) -> Option<String> {
+    let effect = "many keys move to other partitions, so their present values are never replaced, \
+                  and the tombstones of Kafka's clients miss them";
+    if topic.configs.is_empty() {
+        return Some(format!(
+            "has settings that you may not describe; if it is compacted, {effect}"
+        ));
+    }
+    resolve(topic, new).cleanup_policy.compacts().then(|| format!("is compacted: {effect}"))
+}
+
+async fn by_settings(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> Vec<String> {
+    if new.is_empty() || RecordCount::of(topic).is_zero() {
+        return Vec::new();
+    }
+    if topic.configs.is_empty() {
+        return vec!["has settings that you may not describe, and may keep less".to_owned()];
+    }
+    let unknown = new.iter().filter(|(_, value)| matches!(value, NewValue::Unknown));
+    let unknown = unknown.map(|(key, _)| {
+        format!("gets the brokers' default for {key}, which is not known here and may keep less")
+    });
+    let mut effects: Vec<String> = unknown.collect();
+    let is_named = |key: &str| matches!(new.get(key), Some(NewValue::Named(_)));
+    let before = resolve(topic, &NewValues::new());
+    let after = resolve(topic, new);
     for restriction in restrictions(&before, &after) {
-        effects.push(describe(admin, topic, restriction, after.retention_limits()).await);
+        effects.extend(match restriction {
+            Restriction::Age { ms } => by_age(admin, topic, ms, is_named(RETENTION_MS)).await,
+            Restriction::Size { bytes } => {
+                by_size(admin, topic, bytes, is_named(RETENTION_BYTES)).await
+            }
+            Restriction::Compaction => {
+                Some("is compacted: it loses all records but the last of each key".to_owned())
+            }
+            Restriction::EarlierCompaction => {
+                Some("loses outdated records or tombstones earlier than before".to_owned())
+            }
+            Restriction::NoTiering => Some(by_end_of_tiering(admin, topic).await),
+        });
     }
-    effects.iter().map(|effect| format!("Topic {name}, with {records}, {effect}.")).collect()
+    let has_default = source_of(topic, RETENTION_MS) == Some(ConfigSource::Default);
+    if effects.is_empty() && has_default && is_named(RETENTION_MS) && after.cleanup_policy.deletes()
+    {
+        effects
+            .extend(by_end_of_holds(admin, topic, before.retention_ms, after.retention_ms).await);
+    }
+    effects
 }
 
-async fn describe(
-    admin: &Admin,
-    topic: &DescribedTopic,
-    restriction: Restriction,
-    limits: RetentionLimits,
-) -> String {
-    match restriction {
-        Restriction::Age { ms } => {
-            let limit = Quantity::Duration.print(ms);
-            let older = due_by_timestamp(admin, topic, limits).await;
-            if older.is_zero() {
-                return format!("keeps records for only {limit}: none is that old yet");
-            }
-            format!(
-                "keeps records for only {limit}: it loses {} now, except those that were published \
-                 within that time",
-                older.at_most()
-            )
-        }
-        Restriction::Size { bytes } => {
-            let tiers = Tiers::find(admin, topic).await;
-            let sizes = topic.partitions.iter().filter_map(|log| {
-                Some(
-                    u64::try_from(log.log_bytes).ok()?
-                        + tiers.remote_bytes(log.partition).unwrap_or(0),
-                )
-            });
-            let effect = match sizes.map(|size| size.saturating_sub(bytes)).sum::<u64>() {
-                0 => "none is that large yet".to_owned(),
-                excess => {
-                    format!("it loses up to {} of its oldest records now", values::size(excess))
-                }
-            };
-            format!("keeps only {} in each partition: {effect}", Quantity::Size.print(bytes))
-        }
-        Restriction::Compaction => {
-            "is compacted: it loses all records but the last of each key".to_owned()
-        }
-        Restriction::EarlierCompaction => {
-            "loses outdated records or tombstones earlier than before".to_owned()
-        }
-        Restriction::NoTiering => {
-            let tiers = Tiers::find(admin, topic).await;
-            let only_remote = RecordCount::below(topic, |log: &DescribedPartition| {
-                Some(tiers.local_start(log.partition).map_or(log.high_watermark, Offset::new))
-            });
-            if only_remote.is_zero() {
-                return "stops being tiered: the disks still have all its records".to_owned();
-            }
-            format!("stops being tiered: it loses {} now", only_remote.at_most())
-        }
+async fn by_age(admin: &Admin, topic: &DescribedTopic, ms: u64, is_named: bool) -> Option<String> {
+    let limit = Quantity::Duration.print(ms);
+    let due = older_than(admin, topic, ms.saturating_sub(SOON_MS)).await;
+    if due.is_zero() {
+        return (!is_named)
+            .then(|| format!("keeps records for only {limit}: none is that old yet"));
     }
+    Some(format!("keeps records for only {limit}: it loses {} within 12 hours", due.at_most()))
 }
 
-/// The records whose timestamps let retention delete them. A client does not know the times of
-/// their appends, so it assumes the worst.
-async fn due_by_timestamp(
+async fn by_size(
     admin: &Admin,
     topic: &DescribedTopic,
-    limits: RetentionLimits,
-) -> RecordCount {
-    let due_before_ms = limits.due_before_ms(wall_clock().get()).unwrap_or(0).max(0);
+    bytes: u64,
+    is_named: bool,
+) -> Option<String> {
+    let tiers = Tiers::find(admin, topic).await;
+    let excess = topic.partitions.iter().map(|log| {
+        let remote = if is_tiered(topic) { tiers.remote_bytes(log.partition)? } else { 0 };
+        Some((u64::try_from(log.log_bytes).ok()? + remote).saturating_sub(bytes))
+    });
+    let effect = match excess.sum::<Option<u64>>() {
+        Some(0) if is_named => return None,
+        Some(0) => "none is that large yet".to_owned(),
+        Some(excess) => {
+            format!("it loses up to {} of its oldest records now", values::size(excess))
+        }
+        None => "not all their sizes are known".to_owned(),
+    };
+    Some(format!("keeps only {} in each partition: {effect}", Quantity::Size.print(bytes)))
+}
+
+/// The copies in the store go in any case.
+async fn by_end_of_tiering(admin: &Admin, topic: &DescribedTopic) -> String {
+    let tiers = Tiers::find(admin, topic).await;
+    let only_remote = RecordCount::below(topic, |log: &DescribedPartition| {
+        Some(tiers.local_start(log.partition).map_or(log.high_watermark, Offset::new))
+    });
+    if only_remote.is_zero() {
+        return "stops being tiered: the disks still have all its records".to_owned();
+    }
+    format!("stops being tiered: it loses {} now", only_remote.at_most())
+}
+
+/// Only the default retention waits for queues, so even a longer retention can delete their jobs.
+async fn by_end_of_holds(
+    admin: &Admin,
+    topic: &DescribedTopic,
+    default_ms: i64,
+    new_ms: i64,
+) -> Option<String> {
+    // Without a hold, the default would have deleted older records.
+    let overdue_ms = u64::try_from(default_ms + default_ms / 10).ok()? + HOUR_MS;
+    let due_ms = u64::try_from(new_ms).ok()?.saturating_sub(SOON_MS);
+    let due = older_than(admin, topic, due_ms.max(overdue_ms)).await;
+    (!due.is_zero() && may_be_held(admin, &topic.name).await).then(|| {
+        format!(
+            "no longer keeps unfinished jobs and dead letters beyond its retention: it loses {} \
+             within 12 hours",
+            due.at_most()
+        )
+    })
+}
+
+/// The records whose timestamps have this age. A client does not know the times of their appends,
+/// so it assumes the worst.
+async fn older_than(admin: &Admin, topic: &DescribedTopic, age_ms: u64) -> RecordCount {
+    // Also the records of this millisecond, and those of a clock that is ahead.
+    if age_ms == 0 {
+        return RecordCount::of(topic);
+    }
+    let due_before_ms = wall_clock().get().saturating_sub_unsigned(age_ms).max(0);
     let first_kept = first_offsets(admin, topic, due_before_ms).await;
     // Compaction may have removed all records between the log start and the first kept record.
     let has_gaps = RecordCount::of(topic).is_upper_bound();

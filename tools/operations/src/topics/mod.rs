@@ -9,6 +9,7 @@ mod delete;
 mod describe;
 mod existing;
 mod health;
+mod holds;
 mod key_order;
 mod list;
 mod loss;
@@ -28,14 +29,14 @@ pub use describe::{
     PartitionDescription, SettingSources, TopicDescription, TopicSetting, find_limits,
 };
 pub use health::{check_warnings, lagging, out_of_sync, partition_problems, placement};
-pub use key_order::{moved_keys_note, overtaking_warnings};
+pub use key_order::moved_keys_note;
 pub(crate) use list::prefix_of;
 pub use list::{
     ListedTopic, TopicContent, TopicNames, TopicSummary, count_hidden, is_pattern, list,
     list_with_store, select,
 };
-pub use loss::{losses, losses_by_defaults};
+pub use loss::{MergeEffects, losses, losses_by_defaults, losses_by_offset, merge_effects};
 pub use protection::{has_protection, refuse_protected, retention_to_keep};
-pub use settings::{MINIMUM, insync_replicas_min, seconds_warnings};
+pub use settings::{MINIMUM, insync_replicas_min, refuse_seconds, seconds_refusal};
 pub use units::{Quantity, readable_value, typed_value};
 pub use validation::{Demands, InvalidClient, Validation};

@@ -7,7 +7,7 @@ use thalweg_config::{
     Defaults, TopicOverrides, asks_for_protection, is_protected, missing_for_protection,
 };
 
-use super::settings::applied_defaults;
+use super::settings::broker_settings;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 
@@ -45,8 +45,8 @@ async fn of_existing_topic(admin: &Admin, name: &str) -> Option<(TopicOverrides,
 }
 
 async fn of_new_topic(admin: &Admin) -> Option<(TopicOverrides, Settings)> {
-    let applied = applied_defaults(admin).await?;
-    let entries = applied.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    let applied = broker_settings(admin).await?;
+    let entries = applied.iter().map(|setting| (setting.key.as_str(), setting.value.as_str()));
     Some((Defaults::from_entries(entries).topics, Settings::new()))
 }
 

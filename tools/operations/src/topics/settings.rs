@@ -1,12 +1,12 @@
-//! The settings of topics: their form in requests, their defaults, and warnings about values that
-//! are probably not meant.
+//! The settings of topics: their form in requests, their defaults, and the values that are
+//! probably not meant.
 
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer};
-use thalweg_client::{Admin, DescribedTopic};
-use thalweg_config::LikelySeconds;
+use thalweg_client::{Admin, BrokerSetting, DescribedTopic};
+use thalweg_config::{LikelySeconds, TopicOverrides};
 
 use crate::failure::Failure;
 
@@ -35,12 +35,11 @@ pub(crate) fn pairs<'de, D: Deserializer<'de>>(json: D) -> Result<Vec<(String, S
 }
 
 /// The settings of any broker: all brokers apply the same defaults for deleting records.
-pub(super) async fn applied_defaults(admin: &Admin) -> Option<BTreeMap<String, String>> {
+pub(super) async fn broker_settings(admin: &Admin) -> Option<Vec<BrokerSetting>> {
     let overview = admin.survey().await.ok()?;
     let broker =
         overview.cluster.brokers.iter().find(|broker| !overview.silent.contains(&broker.id))?;
-    let settings = admin.broker_settings(broker).await.ok()?;
-    Some(settings.into_iter().map(|setting| (setting.key, setting.value)).collect())
+    admin.broker_settings(broker).await.ok()
 }
 
 /// Refuses numbers below 1, of which the protocol takes some for "unchanged" or "the default".
@@ -55,13 +54,22 @@ pub(super) fn check_counts(partitions: Option<i32>, replicas: Option<i16>) -> Re
     Ok(())
 }
 
-/// A warning for each setting in milliseconds whose value looks like seconds. The broker must
-/// accept it, as Kafka does.
-pub fn seconds_warnings<'a>(
-    configs: impl IntoIterator<Item = (&'a String, &'a String)>,
-) -> Vec<String> {
-    let likely = configs.into_iter().filter_map(|(key, value)| LikelySeconds::find(key, value));
-    likely.map(|likely| format!("warning: {likely}")).collect()
+/// Refuses a setting in milliseconds whose value has no unit, and looks like seconds. The broker
+/// must accept it, as Kafka does.
+pub fn refuse_seconds(settings: &[(String, String)]) -> Result<(), Failure> {
+    match settings.iter().find_map(|(key, value)| seconds_refusal(key, value)) {
+        Some(refusal) => Err(Failure::usage(refusal)),
+        None => Ok(()),
+    }
+}
+
+/// The text with which [`refuse_seconds`] refuses this setting.
+pub fn seconds_refusal(key: &str, value: &str) -> Option<String> {
+    let likely = LikelySeconds::find(key, value)?;
+    let is_valid = |value: &str| TopicOverrides::from_entries([(key, value)]).is_ok();
+    // The settings that exist only in Kafka have no effect, and take no unit.
+    let takes_no_unit = is_valid(value) && !is_valid(&format!("{}ms", value.trim()));
+    (!takes_no_unit).then(|| likely.refusal())
 }
 
 /// The number of replicas that must be in sync for writes with `acks=all`.

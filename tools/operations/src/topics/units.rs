@@ -1,7 +1,8 @@
 //! The durations and sizes in settings, as people read them and type them into forms.
 //!
-//! Commands, requests and files take a bare number as milliseconds or bytes, as Kafka does. A form
-//! does not: `7` in the field for `retention.ms` rarely means 7 ms.
+//! Commands, requests and files take a bare number as milliseconds or bytes, as Kafka does, unless
+//! it [looks like seconds](super::refuse_seconds). A form takes no bare number: `7` in the field
+//! for `retention.ms` rarely means 7 ms.
 
 use thalweg_config::Defaults;
 use thalweg_units::{ByteSize, Millis};

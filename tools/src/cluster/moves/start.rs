@@ -25,7 +25,7 @@ use thalweg_operations::values;
 use super::plan_file::{self, EXAMPLE, Placement};
 use super::watch::{Remaining, WaitLimit};
 use crate::complete;
-use crate::confirm::{ask, can_ask};
+use crate::confirm::ask;
 use crate::connect::Connect;
 
 /// The most refusals that an error names; it counts the others.
@@ -72,7 +72,7 @@ pub(crate) struct MoveArgs {
     wait: bool,
     #[command(flatten)]
     limit: WaitLimit,
-    /// Do not ask for confirmation on a terminal if a partition gets fewer replicas
+    /// Do not ask for confirmation; needed in scripts if a partition gets fewer replicas
     #[arg(short, long, conflicts_with = "dry_run")]
     yes: bool,
     #[command(flatten)]
@@ -227,7 +227,7 @@ impl MoveArgs {
         rack_warnings(&racks_of(&cluster.brokers), "move", &placements)
     }
 
-    /// Asks on a terminal. A script, a dry run and `--yes` get a warning.
+    /// A dry run and `--yes` get a warning instead of the question.
     fn confirm_fewer_replicas(&self, changes: &[Change], console: &Console) -> Result<(), Failure> {
         let shrinking: Vec<_> =
             changes.iter().filter(|change| change.to.len() < change.from.len()).collect();
@@ -238,7 +238,7 @@ impl MoveArgs {
             "leaves fewer copies of {}, and lowers the replication factor",
             names(shrinking)
         );
-        if can_ask(console) && !self.dry_run && !self.yes {
+        if !self.dry_run && !self.yes {
             return ask(console, &format!("This {effect}. Go on?"));
         }
         console.note(&format!("warning: this move {effect}"));

@@ -69,7 +69,7 @@ fn each_kind_of_mistake_keeps_a_state() {
     update(&site, "backup");
     for (mistake, kept) in [
         ("group delete readers --yes", 2),
-        ("topic alter events --config retention.ms=1h", 3),
+        ("topic alter events --config retention.ms=1h --yes", 3),
         ("topic delete events --yes", 4),
     ] {
         site.run(mistake).good();
@@ -123,7 +123,7 @@ fn retention_keeps_no_state() {
     let mut retention_ms = 0;
     for seconds in [2, 8, 32, 128] {
         retention_ms = seconds * 1_000;
-        site.run(&format!("topic alter aged --config retention.ms={seconds}s")).good();
+        site.run(&format!("topic alter aged --config retention.ms={seconds}s --yes")).good();
         site.produce("aged", "one\n");
         update(&site, "backup --drop-earlier");
         let copied = &site.manifest()["backup"]["topics"][0]["partitions"][0];

@@ -180,7 +180,7 @@ fn key_stays_deleted_after_its_tombstone_has_expired() {
     for policy in ["compact", "delete"] {
         let site = Site::start();
         let set_policy =
-            |to: &str| site.run(&format!("topic alter keys -c cleanup.policy={to}")).good();
+            |to: &str| site.run(&format!("topic alter keys -c cleanup.policy={to} --yes")).good();
         site.run(&format!("topic create keys -c cleanup.policy={policy} -c delete.retention.ms=0"))
             .good();
         site.produce("keys --key gone", "old\n");

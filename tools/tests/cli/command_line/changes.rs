@@ -36,7 +36,7 @@ fn changes_of_a_topic_are_logged_without_security() {
     good(&broker, "topic create orders --partitions 1 --config retention.ms=30d");
     broker.run_with(&["produce", "orders"], b"1\n2\n3\n").good();
     good(&broker, "topic delete-records orders --before 2");
-    good(&broker, "topic alter orders --config cleanup.policy=compact");
+    good(&broker, "topic alter orders --config cleanup.policy=compact --yes");
     good(&broker, "topic compact orders");
     good(&broker, "topic delete orders --yes");
     broker.log_until("delete the topic");

@@ -102,22 +102,3 @@ fn check_and_status_name_brokers_that_differ() {
         }
     }
 }
-
-#[test]
-fn scripts_get_the_warnings_of_a_dry_run() {
-    let (_folder, broker) = super::broker();
-    broker.run(&["topic", "create", "orders", "--partitions", "1"]).good();
-    broker.run_with(&["produce", "orders"], b"1\n2\n3\n").good();
-    for (line, warns) in [
-        ("cluster set topic_defaults.retention.ms=3d", true),
-        ("topic alter orders --config retention.ms=2d --dry-run", true),
-        ("topic alter orders --config retention.ms=2d", true),
-        ("topic alter orders --config retention.ms=1d --yes --output json", true),
-        ("topic alter orders --config retention.ms=30d", false),
-    ] {
-        let ran = broker.run(&line.split(' ').collect::<Vec<_>>()).good();
-        let warning = "warning: after this change: Topic orders";
-        assert_eq!(ran.stderr.contains(warning), warns, "{line}: {ran:?}");
-        assert!(!ran.stdout.contains("warning"), "{line}: {ran:?}");
-    }
-}

@@ -5,6 +5,7 @@
 mod apply;
 mod changes;
 mod cluster;
+mod consent;
 mod container;
 mod contexts;
 mod csv;

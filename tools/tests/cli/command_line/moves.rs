@@ -163,6 +163,8 @@ fn partitions_are_moved_pinned_and_unpinned() {
     until_partitions(&first, "replicas", &json!([[2, 1], [2, 1]]));
     until_partitions(&first, "pinned", &json!([false, false]));
     let shorter = first.run(&words("cluster move events:0 --to 2 --dry-run")).good();
+    fails(&first, "cluster move events:0 --to 2", 2, &["--yes", "fewer copies"]);
+    fails(&first, "topic alter events -r 1", 2, &["--yes", "only 1 of the 2 copies"]);
     assert!(shorter.stderr.contains("lowers the replication factor"), "{shorter:?}");
     // On a busy machine the new replica may have left the ISR again.
     let elected = until_blocking("broker 1 is elected", || {

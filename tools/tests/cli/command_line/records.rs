@@ -156,7 +156,8 @@ fn offset_to_start_from_need_not_be_in_all_partitions() {
     let group = consume(&broker, &["--from", "3", "--group", "g"]).good();
     assert!(!group.stderr.contains("warning"), "{group:?}");
     let delete = |before| {
-        broker.run(&["topic", "delete-records", "events", "--output", "json", "--before", before])
+        let options = ["--yes", "--output", "json", "--before", before];
+        broker.run(&[&["topic", "delete-records", "events"][..], &options].concat())
     };
     delete("1517443200").failed(1, &["no offset 1517443200", "nothing was deleted"]);
     let starts = delete("3").good().json();

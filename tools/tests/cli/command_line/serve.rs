@@ -43,12 +43,15 @@ fn seconds_instead_of_milliseconds_are_logged() {
     let settings = ["topic_defaults.retention.ms=604800"];
     let broker = Broker::start_set(&folder.path().join("data"), &settings, &[]);
     broker.log_until("topic_defaults.retention.ms=604800 is in milliseconds, about 10 min");
-    broker.run(&["topic", "create", "events", "--config", "segment.ms=86400"]).good();
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let builder = thalweg_client::Client::builder().bootstrap(&broker.address);
+    let admin = runtime.block_on(async { builder.build().unwrap().admin() });
+    let topic = thalweg_client::NewTopic::new("events").config("segment.ms", "86400");
+    runtime.block_on(admin.create_topic(topic)).unwrap();
     broker.log_until("segment.ms=86400 is in milliseconds, about 86 s; if you mean 1d, ");
-    let alter = ["topic", "alter", "events", "--config", "retention.ms=2592000"];
-    let warning = "retention.ms=2592000 is in milliseconds, about 43 min; if you mean 30d, ";
-    assert!(broker.run(&alter).good().stderr.contains(warning));
-    broker.log_until(warning);
+    let change = thalweg_client::AlterTopic::new("events").set("retention.ms", "2592000");
+    runtime.block_on(admin.alter_topic(change)).unwrap();
+    broker.log_until("retention.ms=2592000 is in milliseconds, about 43 min; if you mean 30d, ");
 }
 
 #[test]

@@ -21,7 +21,7 @@ async fn smaller_retention_frees_the_active_segment() {
         topic["partitions"][0]["log_bytes"].as_u64().unwrap()
     };
     assert!(log_bytes() > 3_000_000, "vacuous");
-    broker.run(&["topic", "alter", "events", "-c", "retention.bytes=1MiB"]).good();
+    broker.run(&["topic", "alter", "events", "-c", "retention.bytes=1MiB", "--yes"]).good();
     until("the space is free", || log_bytes() < 1_300_000).await;
     assert_eq!(broker.run(&["consume", "events"]).good().stdout.lines().count(), 2);
 }
@@ -197,7 +197,7 @@ fn pattern_selects_topics_by_their_prefix() {
     let described = line("topic describe team.a --output json").good().json();
     assert_eq!(described["partitions"].as_array().unwrap().len(), 1);
 
-    let altered = line("topic alter team.* -c retention.ms=1h").good();
+    let altered = line("topic alter team.* -c retention.ms=1h --yes").good();
     assert_eq!(altered.stdout, "altered topic team.a\naltered topic team.b\n");
     assert!(altered.stderr.contains("Topic team.a, with 1 record, keeps"), "{altered:?}");
     line("topic alter t*m -c retention.ms=1h").failed(2, &["final *"]);

@@ -79,7 +79,7 @@ fn compacted_topics_must_agree_in_all_keys() {
     promote(&pair);
     // Like an expired tombstone, this leaves no record of the key.
     run(&pair.target, "topic delete-records users --before 1 --yes").good();
-    run(&pair.target, "topic alter users --config cleanup.policy=compact").good();
+    run(&pair.target, "topic alter users --config cleanup.policy=compact --yes").good();
     write(&pair.source, "changed:2\n");
     let texts =
         [r#"differ: "changed", "gone";"#, "still has records below offset 1", "is compact here"];

@@ -58,7 +58,7 @@ fn commands_http_and_console_show_the_tiers() {
     assert!(warned.contains("stops being tiered"), "{warned}");
 
     run(&broker, "topic alter history --config remote.log.delete.on.disable=true").good();
-    let off = run(&broker, "topic alter history --config remote.storage.enable=false").good();
+    let off = run(&broker, "topic alter history --config remote.storage.enable=false --yes").good();
     assert!(off.stderr.contains("stops being tiered"), "{off:?}");
     broker.log_until("tiering was switched off");
 }

@@ -33,8 +33,8 @@ fn deletions_say_what_goes_and_ask_on_a_terminal() {
     let before = state();
     let both = ["Topic team.a, with 3 records, keeps records for only 7ms", "Topic team.b"];
     for (line, texts) in [
-        ("topic alter team.* -c retention.ms=7", &both[..]),
-        ("cluster set topic_defaults.retention.ms=7", &both),
+        ("topic alter team.* -c retention.ms=7ms", &both[..]),
+        ("cluster set topic_defaults.retention.ms=7ms", &both),
         ("topic alter team.a -c retention.bytes=1", &["keeps only 1B in each partition"]),
         ("topic alter team.a -c cleanup.policy=compact", &["all records but the last of each key"]),
         ("topic delete-records team.a --before 2", &["Delete 2 records of topic team.a"]),
@@ -81,7 +81,7 @@ fn partitions_under_an_ordered_backlog_need_an_answer() {
         http.json("PATCH", "/v1/topics/jobs", &trial).good().text(),
         http.get("/topics/jobs/add-partitions").good().text(),
         broker.run_with(&["topic", "apply", "-", "--dry-run"], file).good().stderr,
-        broker.run(&["topic", "alter", "jobs", "--partitions", "3"]).good().stderr,
+        broker.run(&["topic", "alter", "jobs", "--partitions", "3"]).failed(2, &["--yes"]).stderr,
     ] {
         assert!(said.contains(warning), "{said}");
     }
@@ -119,6 +119,9 @@ fn recovery_asks_on_a_terminal() {
         terminal.end()
     };
     let before = state();
+    for option in ["--unsafe-alone", "--new-cluster"] {
+        run(&mut recover(&[option]), b"").failed(2, &["--yes"]);
+    }
     assert_eq!(answer("--unsafe-alone", "--new-cluster", "\n"), 1);
     assert_eq!(answer("--new-cluster", "never join", "n\n"), 1);
     assert_eq!(state(), before);

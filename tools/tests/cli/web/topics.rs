@@ -29,10 +29,9 @@ fn topic_is_created_changed_and_deleted() {
     assert_eq!((validated.status, &validated.json()["created"]), (200, &json!(false)));
     http.get("/v1/topics/orders").failed(404, &["unknown_topic", "orders"]);
 
-    let configs = json!({ "retention.bytes": i64::MAX, "retention.ms": "604800" });
+    let configs = json!({ "retention.bytes": i64::MAX, "retention.ms": "604800000" });
     let created = create(json!({ "topic": "orders", "partitions": 2, "configs": configs }));
     assert_eq!((created.status, &created.json()["partitions"]), (201, &json!(2)));
-    assert!(created.json()["warnings"][0].as_str().unwrap().contains("is in milliseconds"));
     assert_eq!(setting(&describe(), "retention.bytes"), json!([i64::MAX.to_string(), "topic"]));
     assert_eq!(describe(), printed(&broker, "topic describe orders"));
     assert_eq!(http.get("/v1/topics").good().json(), printed(&broker, "topic list"));
@@ -103,6 +102,6 @@ fn old_records_are_deleted() {
     delete("before=4&partition=0").failed(404, &["offset_out_of_range"]);
     delete("before=1&partition=2").failed(404, &["no partition 2"]);
     assert_eq!(delete("before=1&partition=0").good().json(), json!([start(0, 1)]));
-    assert_eq!(delete("before=2").good().json(), json!([start(0, 2), start(1, 0)]));
+    assert_eq!(delete("before=2&yes=true").good().json(), json!([start(0, 2), start(1, 0)]));
     assert_eq!(delete("before=end").good().json(), json!([start(0, 3), start(1, 0)]));
 }

@@ -131,7 +131,7 @@ impl Rollout<'_> {
             return;
         }
         let place = self.releases.iter().position(|it| *it == Release::New).unwrap();
-        let set = ["cluster", "set", "topic_defaults.retention.ms=1", "--timeout", "1m"];
+        let set = ["cluster", "set", "topic_defaults.retention.ms=1", "--yes", "--timeout", "1m"];
         // A controller of the earlier release refuses the name, without this advice.
         let is_upgraded = self.releases == [Release::New; BROKERS];
         let advice = if is_upgraded { "thalweg cluster upgrade" } else { "" };

@@ -5,12 +5,13 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use schemars::JsonSchema;
 use serde::Deserialize;
+use thalweg_client::StartAt;
 use thalweg_operations::clients;
 use thalweg_operations::read::KeepFrom;
 use thalweg_operations::remote::Tiers;
 use thalweg_operations::topics::{
-    self, DeletionOptions, ListedTopic, NewStart, SettingSources, TopicChange, TopicCreation,
-    TopicDeletion, TopicDescription, TopicDone, TopicRequest,
+    self, DeletionOptions, DeletionPreview, ListedTopic, NewStart, SettingSources, TopicChange,
+    TopicCreation, TopicDeletion, TopicDescription, TopicDone, TopicRequest,
 };
 use thalweg_operations::{Warned, values};
 
@@ -35,6 +36,7 @@ pub(super) fn routes() -> Vec<Route> {
             .response::<TopicDescription>(StatusCode::OK),
         Route::patch("/v1/topics/{topic}", alter)
             .named("alterTopic", "Add partitions, change settings or the number of replicas")
+            .query::<Consent>()
             .body::<TopicChange>()
             .response::<Warned<TopicDone>>(StatusCode::OK),
         Route::delete("/v1/topics/{topic}", delete)
@@ -77,13 +79,35 @@ async fn describe(
     Ok(Json(TopicDescription::of(topic, &sources, &tiers, validation, clients, limits)))
 }
 
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+struct Consent {
+    /// Make the change although it deletes records or copies of them, or moves the keys of a
+    /// compacted topic or an ordered backlog.
+    yes: bool,
+}
+
 async fn alter(
     caller: Caller,
     Path(topic): Path<String>,
-    _: Query<NoParameters>,
+    Query(Consent { yes }): Query<Consent>,
     JsonBody(change): JsonBody<TopicChange>,
 ) -> Result<Json<Warned<TopicDone>>, HttpError> {
-    Ok(Json(topics::alter(&caller.client().admin(), &topic, &change).await?))
+    let admin = caller.client().admin();
+    topics::refuse_seconds(&change.configs)?;
+    let losses = match topics::losses(&admin, std::slice::from_ref(&topic), &change).await {
+        Err(_) if yes || change.validate => Vec::new(),
+        losses => losses?,
+    };
+    if !yes && !change.validate && !losses.is_empty() {
+        // Nobody is asked about a change that the brokers would refuse.
+        topics::alter(&admin, &topic, &TopicChange { validate: true, ..change }).await?;
+        return Err(HttpError::consent_required(&losses));
+    }
+    let mut altered = topics::alter(&admin, &topic, &change).await?;
+    let losses = losses.iter().map(|loss| format!("warning: after this change: {loss}"));
+    altered.warnings.extend(losses);
+    Ok(Json(altered))
 }
 
 async fn delete(
@@ -102,6 +126,9 @@ struct OldRecords {
     /// By default all partitions.
     #[schemars(with = "Option<i32>", range(min = 0))]
     partition: Option<String>,
+    /// Apply an offset to all partitions, although each has its own offsets.
+    #[serde(default)]
+    yes: bool,
 }
 
 async fn delete_records(
@@ -115,6 +142,17 @@ async fn delete_records(
         old.partition.map(|text| parsed("partition", &text, values::whole)).transpose()?;
     let admin = caller.client().admin();
     let plan = topics::plan_deletion(&admin, &topic, partition, before).await?;
+    if let StartAt::Offset(offset) = before
+        && plan.len() > 1
+        && !old.yes
+    {
+        topics::refuse_protected(&admin, std::slice::from_ref(&topic)).await?;
+        let preview = DeletionPreview::of(&admin, &topic, &plan).await?;
+        let losses = topics::losses_by_offset(&topic, offset, &preview);
+        if !losses.is_empty() {
+            return Err(HttpError::consent_required(&losses));
+        }
+    }
     let starts = topics::delete_records(&admin, &topic, plan).await?;
     let freed: Option<u64> = starts.iter().map(|it| it.freed_bytes).sum();
     let header = freed.map(|bytes| [("thalweg-freed-bytes", bytes.to_string())]);

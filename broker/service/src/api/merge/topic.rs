@@ -1,9 +1,9 @@
 //! Has the controller take the steps of a merge.
 
 use thalweg_cluster::request::ChangeMerge;
-use thalweg_cluster::{Image, MergeChange, Refusal};
+use thalweg_cluster::{Image, MergeChange, Refusal, TopicSettings};
 use thalweg_protocol::ErrorCode;
-use thalweg_protocol::native::{MergeStep, MergeTopicRequest, MergeTopicResponse};
+use thalweg_protocol::native::{ConfigEntry, MergeStep, MergeTopicRequest, MergeTopicResponse};
 use tokio::time::Instant;
 
 use crate::api::audit::{AuditedChanges, AuditedEffect, Intent};
@@ -38,7 +38,8 @@ async fn take_step(
         _ => return Err(Failure::new(ErrorCode::InvalidRequest, "the step is unknown")),
     };
     let image = services.metadata.image();
-    let name = image.topic(topic).ok_or(Refusal::NotInTrash { id: topic })?.public_name();
+    let deleted = image.topic(topic).ok_or(Refusal::NotInTrash { id: topic })?;
+    let name = deleted.public_name();
     let detail =
         format!("merge the deleted topic {name} (id={topic}): {action} the topic with id={newer}");
     let validate_only = step == MergeStep::Check;
@@ -54,5 +55,12 @@ async fn take_step(
         wait_for_image(services, services.table.watch_image_applied(), deadline).await;
     }
     let current = services.metadata.image().hold_of(newer).filter(|(id, _)| *id == topic);
-    Ok(MergeTopicResponse { hold: current.map_or(0, |(_, hold)| hold) })
+    let settings = TopicSettings::of(deleted, &services.defaults().topics()).sources.describe();
+    let settings =
+        settings.into_iter().map(|it| ConfigEntry { key: it.key.into(), value: it.value });
+    Ok(MergeTopicResponse {
+        hold: current.map_or(0, |(_, hold)| hold),
+        replicas: u16::try_from(deleted.replication_factor()).unwrap_or(u16::MAX),
+        settings: settings.collect(),
+    })
 }

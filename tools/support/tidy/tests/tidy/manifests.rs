@@ -55,8 +55,7 @@ const ORDER: &[(&str, &str)] = &[
     ("tools/registry-client", "protocol tls download schema-formats client"),
     (
         "tools/operations",
-        "protocol sasl tls verdicts client safeguards units config problems progress \
-         registry-client",
+        "protocol sasl tls verdicts client units config problems progress registry-client",
     ),
     (
         "tools/migration",

@@ -75,10 +75,10 @@ fn remedies_free_the_active_segment_or_say_that_they_do_not() {
     line(&broker, "topic delete-records events --before 150").good();
     until_blocking("half is freed", || log_bytes(&broker) < 181 * RECORD_BYTES);
     assert_eq!(line(&broker, "consume events").good().stdout.lines().count(), 150);
-    line(&broker, "topic alter events --config retention.bytes=500000").good();
+    line(&broker, "topic alter events --config retention.bytes=500000 --yes").good();
     until_blocking("the size is kept", || log_bytes(&broker) < 81 * RECORD_BYTES);
     assert!(log_bytes(&broker) >= 500_000);
-    line(&broker, "topic alter events --config retention.ms=1ms").good();
+    line(&broker, "topic alter events --config retention.ms=1ms --yes").good();
     until_blocking("all is freed", || log_bytes(&broker) == 0);
 }
 

@@ -93,7 +93,7 @@ fn setting_needs_its_unit_and_asks_before_it_deletes() {
 #[test]
 fn offsets_of_a_compacted_topic_are_no_record_count() {
     let (_folder, broker, http) = started();
-    line(&broker, "topic alter events -c cleanup.policy=compact").good();
+    line(&broker, "topic alter events -c cleanup.policy=compact --yes").good();
     publish_numbers(&broker, 3);
     let tab = || http.get("/topics/events?tab=settings").good().text();
     assert!(text(&tab(), "delete-form").contains("with up to 3 records"));

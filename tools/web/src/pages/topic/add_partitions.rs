@@ -1,5 +1,6 @@
 //! The page `/topics/T/add-partitions`.
 
+use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use maud::html;
 use serde::Deserialize;
@@ -27,6 +28,8 @@ pub(super) fn routes() -> Vec<Route> {
 struct Growth {
     /// The new number, including the existing partitions.
     partitions: String,
+    /// The user's consent to the losses that the form has shown.
+    yes: bool,
 }
 
 async fn blank(viewer: Viewer, Path(topic): Path<String>) -> Result<Response, HttpError> {
@@ -54,11 +57,15 @@ async fn add(
 }
 
 impl Growth {
-    /// The form has shown the warnings already.
     async fn apply(&self, viewer: &Viewer, topic: &str) -> Result<(), HttpError> {
+        let admin = viewer.client.admin();
         let partitions = form::required("partitions", self.partitions.trim(), values::whole)?;
         let change = TopicChange { partitions: Some(partitions), ..TopicChange::default() };
-        topics::alter(&viewer.client.admin(), topic, &change).await?;
+        if !self.yes && !topics::losses(&admin, &[topic.to_owned()], &change).await?.is_empty() {
+            let message = "nothing was changed: confirm the effects below";
+            return Err(HttpError::new(StatusCode::CONFLICT, "consent_required", message));
+        }
+        topics::alter(&admin, topic, &change).await?;
         Ok(())
     }
 
@@ -75,10 +82,11 @@ impl Growth {
     ) -> Result<Response, HttpError> {
         let admin = viewer.client.admin();
         let count = admin.describe_topic_metadata(topic).await?.partitions.len();
-        let warnings = if viewer.is_refresh {
+        let losses = if viewer.is_refresh {
             Vec::new()
         } else {
-            topics::overtaking_warnings(&admin, &[topic.to_owned()]).await
+            let growth = TopicChange { partitions: Some(i32::MAX), ..TopicChange::default() };
+            topics::losses(&admin, &[topic.to_owned()], &growth).await?
         };
         let href = links::topic(topic);
         let action = format!("{href}/add-partitions");
@@ -92,7 +100,13 @@ impl Growth {
                     small { "The topic has " (values::count(count, "partition")) ". Partitions cannot be removed." }
                 }
                 (ui::notice(Tone::Warn, &ui::prose(&topics::moved_keys_note(topic))))
-                (form::warnings(&warnings))
+                @if !losses.is_empty() {
+                    div #losses { (form::warnings(&losses)) }
+                    label.check {
+                        input #partitions-consent type="checkbox" name="yes" required;
+                        "Add the partitions anyway"
+                    }
+                }
                 div.buttons {
                     button #partitions-submit .primary disabled[!viewer.may_change] {
                         (ui::icon(Icon::Plus)) "Add the partitions"
