@@ -122,7 +122,7 @@ impl RouteCall {
         Ok(Self { route, subject, query })
     }
 
-    /// The right that follows from the path; `None` if every caller has it.
+    /// The right that follows from the path; `None` if there is none, or if the state decides.
     pub fn need(&self) -> Option<Need<'_>> {
         match self.route {
             // Any subject of the id suffices.
@@ -130,8 +130,17 @@ impl RouteCall {
             RegistryRoute::Mode(Action::Set | Action::Delete) => {
                 Some(Need::on_registry(self.operation()))
             }
+            _ if self.reads_importable() => None,
             _ => Need::on(&self.subject, self.operation()),
         }
+    }
+
+    /// Whether the call reads a subject that a reference may open to the caller.
+    pub(crate) fn reads_importable(&self) -> bool {
+        self.operation() == Operation::Describe
+            && !matches!(self.route, RegistryRoute::Id(..))
+            && !self.subject.name().is_empty()
+            && !self.subject.is_key_or_value()
     }
 
     pub const fn operation(&self) -> Operation {

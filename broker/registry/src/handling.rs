@@ -31,7 +31,7 @@ use crate::handlers::{
 use crate::record::{RegistryKey, RegistryRecord};
 use crate::request::{Facts, HandlerDecision, Request};
 use crate::response::{Code, Error, Response};
-use crate::rights::{Need, RegistryCaller};
+use crate::rights::RegistryCaller;
 use crate::state::Registry;
 
 /// The most bytes that a batch needs for a record besides its key and value.
@@ -101,9 +101,12 @@ pub fn handle(
 }
 
 fn decide(request: &Request<'_>, call: &RouteCall) -> Result<HandlerDecision, Error> {
+    if call.reads_importable() {
+        request.require_reading(&call.subject)?;
+    }
     if request.subject != call.subject {
         let description = format!("the topic for which {} is an alias", call.subject);
-        request.require(Need::on(&request.subject, call.operation()), &description)?;
+        request.require_on(&request.subject, call.operation(), &description)?;
     }
     let response = match call.route {
         RegistryRoute::Root => Response::raw("{}"),

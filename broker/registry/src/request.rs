@@ -12,8 +12,8 @@ use crate::call::WantedVersion;
 use crate::ids::{Mark, MarkOrigin, skip_target};
 use crate::query::{Query, Visible};
 use crate::record::RegistryRecord;
-use crate::response::{Code, Error, Response};
-use crate::rights::{Need, RegistryCaller};
+use crate::response::{Code, Error, Response, quoted};
+use crate::rights::{Need, RegistryCaller, is_imported};
 use crate::schema::Version;
 use crate::settings::Mode;
 use crate::state::Registry;
@@ -107,10 +107,37 @@ impl<'a> Request<'a> {
     }
 
     pub(crate) fn may_read(&self, subject: &Subject) -> bool {
+        self.may_describe(subject) || self.imports(subject)
+    }
+
+    fn may_describe(&self, subject: &Subject) -> bool {
         Need::on(subject, Operation::Describe).is_none_or(|need| self.caller.allows(need))
     }
 
-    pub(crate) fn require(&self, need: Option<Need<'_>>, description: &str) -> Result<(), Error> {
+    fn imports(&self, subject: &Subject) -> bool {
+        is_imported(self.registry, subject, |referrer| self.may_describe(referrer))
+    }
+
+    /// A denial has `description` in place of a topic that the caller may not describe.
+    pub(crate) fn require_on(
+        &self,
+        subject: &Subject,
+        operation: Operation,
+        description: &str,
+    ) -> Result<(), Error> {
+        if operation == Operation::Describe && self.imports(subject) {
+            return Ok(());
+        }
+        self.require(Need::on(subject, operation), description)
+    }
+
+    /// Checks a subject that the caller has named, so that a denial may name the missing right.
+    pub(crate) fn require_reading(&self, subject: &Subject) -> Result<(), Error> {
+        let topic = quoted(subject.topic().unwrap_or_else(|| subject.name()));
+        self.require_on(subject, Operation::Describe, &format!("topic {topic}, for {subject}"))
+    }
+
+    fn require(&self, need: Option<Need<'_>>, description: &str) -> Result<(), Error> {
         let checked = need.map_or(Ok(()), |need| self.caller.require(need, description));
         checked.map_err(|denial| Code::Forbidden.because(denial))
     }

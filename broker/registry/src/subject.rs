@@ -81,11 +81,18 @@ impl Subject {
         self.scopes().into_iter().chain([Self::default()])
     }
 
-    /// The topic whose keys or values the subject describes.
+    /// The topic whose keys or values the subject describes: `TOPIC-key`, `TOPIC-value`, or
+    /// `TOPIC-RECORD` with the name of a record type, which has no hyphen. Protobuf's imports are
+    /// named after their files, and have no topic.
     pub(crate) fn topic(&self) -> Option<&str> {
-        let name = self.name();
-        let topic = name.strip_suffix("-value").or_else(|| name.strip_suffix("-key"));
-        topic.filter(|topic| !topic.is_empty())
+        let (topic, record) = self.name().rsplit_once('-')?;
+        let is_file = self.name().contains('/') || record.rsplit('.').next() == Some("proto");
+        (!topic.is_empty() && (self.is_key_or_value() || !is_file)).then_some(topic)
+    }
+
+    /// Whether the name ends as those of a topic's own subjects do.
+    pub(crate) fn is_key_or_value(&self) -> bool {
+        matches!(self.name().rsplit_once('-'), Some((_, "key" | "value")))
     }
 
     /// Checks a name that is to be stored.

@@ -22,7 +22,6 @@ use crate::contract::property;
 use crate::query::Visible;
 use crate::request::Request;
 use crate::response::{Code, Error, Response};
-use crate::rights::Need;
 use crate::schema::Version;
 use crate::sources::PARSED_BYTES_MAX;
 use crate::subject::{DEFAULT_CONTEXT, Subject};
@@ -40,8 +39,8 @@ fn first_readable<'a>(
     if let Some(readable) = versions.find(|version| request.may_read(&version.key.subject)) {
         return Ok(readable);
     }
-    let need = Need::on(&any.key.subject, Operation::Describe);
-    request.require(need, &format!("a topic that uses the {}", name()))?;
+    let description = format!("a topic that uses the {}", name());
+    request.require_on(&any.key.subject, Operation::Describe, &description)?;
     Ok(any)
 }
 

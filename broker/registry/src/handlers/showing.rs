@@ -17,7 +17,6 @@ use thalweg_protocol::access::Operation;
 
 use crate::request::Request;
 use crate::response::{Code, Error, Response, to_json};
-use crate::rights::Need;
 use crate::schema::{SchemaContent, Version, is_default};
 use crate::subject::Subject;
 use crate::{contract, sources};
@@ -109,8 +108,8 @@ fn formatted(request: &Request<'_>, version: &Version) -> Result<Option<String>,
     // Only this format shows the texts of other subjects.
     if format == "resolved" {
         for subject in sources::referenced_subjects(request.registry, version)? {
-            let need = Need::on(subject, Operation::Describe);
-            request.require(need, &format!("a topic to which {} refers", version.key))?;
+            let description = format!("a topic to which {} refers", version.key);
+            request.require_on(subject, Operation::Describe, &description)?;
         }
     }
     let definition = sources::parse(request.registry, version.context(), content)?;

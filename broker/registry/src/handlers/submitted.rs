@@ -35,7 +35,6 @@ use crate::contract::{self, MatchStrictness};
 use crate::query::Visible;
 use crate::request::Request;
 use crate::response::{Code, Error, quoted, unsupported};
-use crate::rights::Need;
 use crate::schema::{Reference, SchemaContent, SchemaFields, Version};
 use crate::settings::{Config, Mode};
 use crate::sources;
@@ -409,7 +408,7 @@ fn check_unparsed(request: &Request<'_>, purpose: SubmissionPurpose) -> Result<(
 /// Checks the right to read the target, and fixes the number of the latest version.
 fn resolve(request: &Request<'_>, reference: &mut Reference) -> Result<(), Error> {
     let target = reference.target(request.subject.context()).subject;
-    request.require(Need::on(&target, Operation::Describe), &format!("the topic of {target}"))?;
+    request.require_reading(&target)?;
     if reference.version == LATEST
         && let Some(latest) = request.registry.versions_of(&target).rfind(|it| !it.is_deleted)
     {

@@ -2,12 +2,12 @@
 //! the path.
 
 use serde_json::{Value, json};
-use thalweg_protocol::access::Operation::{AlterConfigs, Delete, Write};
+use thalweg_protocol::access::Operation::{AlterConfigs, Delete, Describe, Read, Write};
 
 use crate::site::{RegistryFixture, Rights, avro, referring, with};
 
-/// The caller has rights only on `orders`. The ids are 1 of `shared`, 2 of `payments-value`, and 3
-/// of `invoices-value`.
+/// The caller has rights only on `orders`, and may read `shared`. The ids are 1 of `shared`, 2 of
+/// `payments-value`, and 3 of `invoices-value`.
 fn site() -> RegistryFixture {
     let mut site = RegistryFixture::new();
     site.register("shared", avro(&["a"]));
@@ -15,8 +15,8 @@ fn site() -> RegistryFixture {
     site.register("invoices-value", referring("shared", 1));
     site.ok("PUT /config/orders-key", json!({ "alias": "payments-value" }));
     site.ok("PUT /mode/:.old:", json!({ "mode": "IMPORT" }));
-    site.rights =
-        Rights(Some(vec![(Write, "orders"), (AlterConfigs, "orders"), (Delete, "orders")]));
+    let own = [Write, AlterConfigs, Delete].map(|operation| (operation, "orders"));
+    site.rights = Rights(Some([&own[..], &[(Describe, "shared")]].concat()));
     site
 }
 
@@ -32,6 +32,64 @@ fn id_is_readable_through_any_subject() {
     );
     assert_eq!(site.register("orders-value", avro(&["card"])), (1, 2));
     assert_eq!(site.get("/schemas/ids/2/subjects"), json!(["orders-value"]));
+}
+
+#[test]
+fn every_naming_strategy_needs_a_right() {
+    for (subject, topic) in [
+        ("hr-eu-value", "hr-eu"),
+        ("hr-eu-com.acme.Layoff", "hr-eu"),
+        (":.old:hr-com.acme.Layoff", "hr"),
+        ("com.acme.Layoff", "com.acme.Layoff"),
+        ("hr-types.proto", "hr-types.proto"),
+    ] {
+        let mut site = RegistryFixture::new();
+        let (_, id) = site.register(subject, avro(&["severance"]));
+        let paths = [
+            format!("/subjects/{subject}/versions/1"),
+            format!("/schemas/ids/{id}?subject={subject}"),
+        ];
+        let stranger = if topic == "hr" { "hr-eu" } else { "hr" };
+        site.rights = Rights(Some(vec![(Read, stranger)]));
+        for path in &paths {
+            site.fails(&format!("GET {path}"), 40301);
+        }
+        assert_eq!([site.get("/subjects"), site.get("/schemas")], [json!([]), json!([])]);
+        site.rights = Rights(Some(vec![(Read, topic)]));
+        for path in &paths {
+            site.get(path);
+        }
+    }
+}
+
+#[test]
+fn producer_registers_the_record_types_of_its_topic() {
+    let mut site = site();
+    site.register("orders-com.acme.Order", avro(&[]));
+    for subject in ["orders-eu-com.acme.Order", "com.acme.Order", "orders", "shared"] {
+        site.refused(&format!("POST /subjects/{subject}/versions"), avro(&[]), 40301, "no right");
+    }
+}
+
+#[test]
+fn reader_of_a_topic_reads_what_its_schemas_import() {
+    let mut site = site();
+    site.rights = Rights(None);
+    let fields = json!([{ "name": "invoice", "type": "Invoice" }]);
+    let schema = json!({ "type": "record", "name": "Letter", "fields": fields }).to_string();
+    site.register("common-invoice", referring("shared", 1));
+    let references = json!([{ "name": "Invoice", "subject": "common-invoice", "version": 1 }]);
+    site.register("letters-value", json!({ "schema": schema, "references": references }));
+    site.register("letters-key", referring("payments-value", 1));
+
+    site.rights = Rights(Some(vec![(Read, "letters")]));
+    site.get("/subjects/shared/versions/1");
+    site.get("/subjects/letters-value/versions/1?format=resolved");
+    site.ok("POST /subjects/shared", avro(&["a"]));
+    site.fails("GET /subjects/payments-value/versions/1", 40301);
+    site.rights = Rights(Some(vec![(Write, "orders")]));
+    site.fails("GET /subjects/shared/versions/1", 40301);
+    site.refused("POST /subjects/orders-value/versions", referring("shared", 1), 40301, "shared");
 }
 
 #[test]

@@ -125,6 +125,8 @@ async fn right_on_schemas_covers_every_subject() {
         "PUT /mode/orders-key",
         "DELETE /mode/orders-key",
     ];
+    assert_eq!(status(&mut setup.admin, "POST /subjects/shared/versions").await, 200);
+    assert_eq!(status(&mut setup.native, "GET /subjects/shared/versions/1").await, 403);
     let of_shared = OF_SUBJECT.map(|(operation, line)| (operation, line.replace("{}", "shared")));
     for (operation, line) in
         of_shared.into_iter().chain(of_registry.map(|it| (AlterConfigs, it.to_owned())))
