@@ -142,12 +142,11 @@ impl Rights {
     pub fn require_for_keys(&self, request: &str) -> Result<(), Denied> {
         let operation = Operation::All;
         let resource = Resource::Cluster;
-        let principal = &self.identity.principal;
-        if self.is_super_user && *principal != Principal::Anonymous {
+        if self.is_super_user && self.identity.principal != Principal::Anonymous {
             return Ok(());
         }
         self.audit(AuditOutcome::Denied, request, operation, resource);
-        Err(Denied::new(principal, operation, resource, Remedy::SuperUserForKeys))
+        Err(Denied::new(&self.identity, operation, resource, Remedy::SuperUserForKeys))
     }
 
     /// Checks that the caller may attach the store, which replaces the history of topics. No ACL
@@ -159,7 +158,7 @@ impl Rights {
             return self.conclude(self.bypasses_acls(), request, operation, resource);
         }
         self.audit(AuditOutcome::Denied, request, operation, resource);
-        Err(Denied::new(&self.identity.principal, operation, resource, Remedy::SuperUserForStore))
+        Err(Denied::new(&self.identity, operation, resource, Remedy::SuperUserForStore))
     }
 
     /// Audits that the keys of all passwords are sent, or the cause for which they are refused
@@ -241,9 +240,10 @@ impl Rights {
         let remedy = match self.identity.principal {
             _ if reads_internal(operation, resource.kind(), resource.name()) => Remedy::SuperUser,
             Principal::Anonymous => Remedy::LogIn,
+            _ if operation == Operation::IdempotentWrite => Remedy::GrantWriting,
             _ => Remedy::Grant,
         };
-        Denied::new(&self.identity.principal, operation, resource, remedy)
+        Denied::new(&self.identity, operation, resource, remedy)
     }
 
     fn audit(
@@ -348,13 +348,25 @@ impl fmt::Display for Resource<'_> {
 /// A refused operation. Its text is the same whether the resource exists or not, and whether an ACL
 /// denies the operation or none allows it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{principal} lacks the right {operation} on {resource}; {remedy}")]
+#[error("{principal} lacks the right {operation} on {resource}; {remedy}{}", in_words(groups))]
 pub struct Denied {
     principal: Principal,
+    /// Those of the caller's token, whose spelling the operator may not expect.
+    groups: Arc<[String]>,
     operation: Operation,
     kind: ResourceKind,
     resource: String,
     remedy: Remedy,
+}
+
+fn in_words(groups: &[String]) -> String {
+    const SHOWN_MAX: usize = 20;
+    if groups.is_empty() {
+        return String::new();
+    }
+    let shown: Vec<_> = groups.iter().take(SHOWN_MAX).map(|group| format!("{group:?}")).collect();
+    let rest = if groups.len() > SHOWN_MAX { ", and more" } else { "" };
+    format!("; the token's groups are {}{rest}", shown.join(", "))
 }
 
 /// The way to get a missing right.
@@ -362,6 +374,11 @@ pub struct Denied {
 enum Remedy {
     #[error("an admin grants rights with `thalweg user grant` or `thalweg acl add`")]
     Grant,
+    /// Kafka has a right on the cluster for producer ids, but the usual right is that on a topic.
+    #[error(
+        "this user may write to no topic, which an admin allows with `thalweg user grant NAME --write TOPIC`"
+    )]
+    GrantWriting,
     #[error("log in as a user that has this right")]
     LogIn,
     #[error("only `admin` and the users in `access.super_users` read internal topics")]
@@ -374,14 +391,15 @@ enum Remedy {
 
 impl Denied {
     fn new(
-        principal: &Principal,
+        identity: &CallerIdentity,
         operation: Operation,
         resource: Resource<'_>,
         remedy: Remedy,
     ) -> Self {
         let kind = resource.kind();
         let resource = resource.to_string();
-        Self { principal: principal.clone(), operation, kind, resource, remedy }
+        let principal = identity.principal.clone();
+        Self { principal, groups: Arc::clone(&identity.groups), operation, kind, resource, remedy }
     }
 
     pub const fn kind(&self) -> ResourceKind {

@@ -342,13 +342,6 @@ fn why_undelivered(error: &SendError) -> String {
             "a record of {bytes} bytes is too large for topic {topic}; its max.message.bytes raises the limit, up to 64 MiB"
         );
     }
-    // The broker names the right on the cluster that Kafka has for this, but the usual one is that
-    // on a topic.
-    if matches!(error, SendError::NoProducerId { .. })
-        && error.code() == Some(ErrorCode::NotAuthorized)
-    {
-        return "this user may write to no topic; an admin allows it with `thalweg user grant NAME --write TOPIC`".to_owned();
-    }
     let SendError::DeadlinePassed { topic, partition, waited_ms, maybe_stored, last, .. } = error
     else {
         return error.to_string();

@@ -7,12 +7,13 @@
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
 use std::iter;
 use std::net::IpAddr;
 
 use thalweg_protocol::access::{
     Acl, AclFilter, CLUSTER_NAME, Operation, PatternFilter, PatternKind, Permission, ResourceKind,
-    WILDCARD,
+    TOKEN_GROUP_PREFIX, WILDCARD,
 };
 
 use super::shared_map::SharedMap;
@@ -45,6 +46,10 @@ pub struct Acls {
 }
 
 /// A user, with the groups of its token.
+///
+/// Keycloak sends a group as its path. `/sales` is also the group `sales`. `/eu/sales` is also
+/// `eu/sales`, and gets the denials of `sales`, which is its name without paths. It gets no
+/// permission of that name, which another group may have, too.
 #[derive(Clone, Copy, Debug)]
 pub struct AclSubject<'a> {
     pub user: &'a str,
@@ -54,9 +59,25 @@ pub struct AclSubject<'a> {
 
 impl<'a> AclSubject<'a> {
     /// The user's name, and then those of its groups.
-    pub fn names(self) -> impl Iterator<Item = &'a str> {
-        iter::once(self.user).chain(self.groups.iter().map(String::as_str))
+    pub fn names(self) -> impl Iterator<Item = Cow<'a, str>> {
+        let exact = iter::once(self.user).chain(self.groups.iter().map(String::as_str));
+        exact.map(Cow::Borrowed).chain(self.paths().map(group_name))
     }
+
+    /// The further names of which only the denials apply.
+    pub fn names_for_denials(self) -> impl Iterator<Item = Cow<'a, str>> {
+        self.paths().filter_map(|path| path.rsplit_once('/')).map(|(_, last)| group_name(last))
+    }
+
+    /// The groups that are paths, without their first slash.
+    fn paths(self) -> impl Iterator<Item = &'a str> {
+        let names = self.groups.iter().filter_map(|group| group.strip_prefix(TOKEN_GROUP_PREFIX));
+        names.filter_map(|name| name.strip_prefix('/'))
+    }
+}
+
+fn group_name(name: &str) -> Cow<'_, str> {
+    Cow::Owned([TOKEN_GROUP_PREFIX, name].concat())
 }
 
 /// A user without groups.
@@ -105,7 +126,10 @@ impl Acls {
         let address = address.into().map(|address| address.to_canonical());
         let name = if kind == ResourceKind::Cluster { CLUSTER_NAME } else { name };
         let mut decision = AclDecision::NoMatch;
-        for patterns in self.of_user(user.into()) {
+        let user = user.into();
+        let granting = self.of_user(user).map(|patterns| (patterns, true));
+        let denying = self.only_denying(user).map(|patterns| (patterns, false));
+        for (patterns, may_allow) in granting.chain(denying) {
             for hosts in
                 literal(patterns, kind, name).into_iter().chain(wider(patterns, kind, name))
             {
@@ -113,7 +137,7 @@ impl Acls {
                     if denies(acl, operation) {
                         return AclDecision::Denied(acl);
                     }
-                    if !decision.is_allowed() && allows(acl, operation) {
+                    if may_allow && !decision.is_allowed() && allows(acl, operation) {
                         decision = AclDecision::Allowed(acl);
                     }
                 }
@@ -138,7 +162,10 @@ impl Acls {
             return decision.rule().filter(|_| decision.is_allowed());
         }
         let denies_all_from = |prefix: &str| {
-            let covering = self.of_user(user).flat_map(|it| wider(it, kind, prefix));
+            let covering = self
+                .of_user(user)
+                .chain(self.only_denying(user))
+                .flat_map(|it| wider(it, kind, prefix));
             covering.flat_map(|hosts| for_host(hosts, address)).any(|acl| denies(acl, operation))
         };
         let patterns = self.of_user(user).flat_map(SharedMap::iter);
@@ -242,7 +269,12 @@ impl Acls {
 
     /// The user's own ACLs, those of its groups, and those for everybody.
     fn of_user(&self, user: AclSubject<'_>) -> impl Iterator<Item = &ByPattern> {
-        user.names().filter_map(move |name| self.by_user.get(name)).chain([&self.everybody])
+        user.names().filter_map(move |name| self.by_user.get(&*name)).chain([&self.everybody])
+    }
+
+    /// The further ACLs of which only the denials apply to the user.
+    fn only_denying(&self, user: AclSubject<'_>) -> impl Iterator<Item = &ByPattern> {
+        user.names_for_denials().filter_map(move |name| self.by_user.get(&*name))
     }
 }
 

@@ -111,7 +111,8 @@ impl HttpCaller {
 /// the caller does not have.
 fn refuse_host_acls(image: &Image, subject: AclSubject<'_>) -> Result<(), HttpRefusal> {
     let user = subject.user;
-    for filter in subject.names().chain([WILDCARD]).map(AclFilter::of_user) {
+    let names = subject.names().chain(subject.names_for_denials());
+    for filter in names.chain([WILDCARD.into()]).map(AclFilter::of_user) {
         if image.access().acls().matching(&filter).any(|acl| acl.host != WILDCARD) {
             return Err(HttpRefusal::new(
                 StatusCode::FORBIDDEN,

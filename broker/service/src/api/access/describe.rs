@@ -51,7 +51,7 @@ impl Call for Request {
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         let access = services.metadata.image().access().clone();
         let item_count = access.user_count() + access.acls().len() + access.quotas().len();
-        let caller = context.rights.identity().subject().names().map(str::to_owned).collect();
+        let caller = context.rights.identity().subject().names().map(String::from).collect();
         answer_all(services, item_count, move |services| {
             Ok(Response { caller, ..self.describe(&access, services.clock.wall()) })
         })
