@@ -17,7 +17,7 @@ use super::access_difference::{QuotaChange, ShownQuotaChange};
 use super::difference::{Difference, TopicAlteration};
 use super::plan::CheckedChanges;
 use super::rule_difference::RuleChange;
-use super::unlisted::KeptEntry;
+use super::unlisted::{KeptEntry, UnlistedArgs};
 use super::wanted;
 use crate::confirm::{ask, consent_to};
 use crate::connect::Connect;
@@ -25,7 +25,8 @@ use crate::connect::Connect;
 /// Options of `thalweg topic apply`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "What the file does not name stays as it is, unless --revoke-unlisted revokes it. \
+    after_help = "If a user of the file has a permission beyond the file, the command fails, \
+    unless --revoke-unlisted or --keep-unlisted decides. Whatever else the file does not name stays. \
     No topic is deleted, and no partition removed.\n\n\
     Such a file:\n  \
     [[topic]]\n  \
@@ -64,10 +65,8 @@ pub(crate) struct ApplyArgs {
     /// A TOML file that describes topics, queues, rights, quotas and rules; - is standard input
     #[arg(value_hint = ValueHint::FilePath)]
     file: PathBuf,
-    /// Also revoke the permissions that the file's users have beyond the file; never a denial, or
-    /// a permission of * or of yourself
-    #[arg(long)]
-    revoke_unlisted: bool,
+    #[command(flatten)]
+    unlisted: UnlistedArgs,
     /// Only show what would change
     #[arg(long, visible_alias = "validate")]
     dry_run: bool,
@@ -109,13 +108,14 @@ impl ApplyArgs {
             console.note(warning);
         }
         let admin = self.connect.client()?.admin();
-        let plan = CheckedChanges::checked(&admin, &wanted, self.revoke_unlisted).await?;
+        let plan = CheckedChanges::checked(&admin, &wanted, self.unlisted.revoke_unlisted).await?;
         if !console.is_json() {
             plan.show(&wanted, console)?;
         }
         console.flush()?;
         note_unlisted_topics(&plan, console);
-        if !self.revoke_unlisted {
+        self.unlisted.check(&plan.access.acls.unlisted)?;
+        if !self.unlisted.revoke_unlisted {
             note_unlisted_acls(&plan, console);
         }
         note_unknown_users(&plan, console);
@@ -176,13 +176,11 @@ fn note_unlisted_topics(plan: &CheckedChanges, console: &Console) {
     }
 }
 
-/// A user who deletes a line from the file must not take its right for revoked.
+/// Names the denials that stay, and the permissions that `--keep-unlisted` keeps.
 fn note_unlisted_acls(plan: &CheckedChanges, console: &Console) {
     let unlisted = &plan.access.acls.unlisted;
     if !unlisted.is_empty() {
-        console.note(
-            "these ACLs are not in the file, and stay until --revoke-unlisted or `thalweg acl remove`:",
-        );
+        console.note("these ACLs are not in the file, and stay until `thalweg acl remove`:");
     }
     for acl in unlisted {
         console.note(&format!("  {acl}"));

@@ -1,5 +1,7 @@
-//! The entries that `topic apply --revoke-unlisted` keeps although a team's file lacks them. Pure.
+//! Decides about the entries that a team's file lacks: whether `topic apply` may go on despite
+//! them, and which of them `--revoke-unlisted` keeps. Pure.
 
+use clap::Args;
 use serde::Serialize;
 use thalweg_client::TopicListing;
 use thalweg_client::access::{
@@ -7,9 +9,47 @@ use thalweg_client::access::{
 };
 use thalweg_config::TopicRule;
 use thalweg_operations::access::quota_in_words;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::queues::QueueDifference;
 
 use super::wanted::TopicFile;
+
+/// The decision about the permissions that the file's users have beyond the file. Such a permission
+/// was deleted from the file, or belongs to another file, and the cluster cannot tell which.
+#[derive(Debug, Args)]
+pub(super) struct UnlistedArgs {
+    /// Revoke the permissions that the file's users have beyond the file; never a denial, or a
+    /// permission of * or of yourself
+    #[arg(long)]
+    pub(super) revoke_unlisted: bool,
+    /// Keep the permissions that the file's users have beyond the file, as files that share a user
+    /// need it; with --revoke-unlisted, only those of * and of yourself
+    #[arg(long)]
+    keep_unlisted: bool,
+}
+
+impl UnlistedArgs {
+    /// Fails if a permission among the `remaining` ACLs would stay in force without a decision.
+    pub(super) fn check(&self, remaining: &[Acl]) -> Result<(), Failure> {
+        let permissions = remaining.iter().filter(|acl| acl.permission == Permission::Allow);
+        let lines: Vec<String> = permissions.map(Acl::to_string).collect();
+        if self.keep_unlisted || lines.is_empty() {
+            return Ok(());
+        }
+        let hint = if self.revoke_unlisted {
+            "--revoke-unlisted leaves the permissions of * and of yourself: revoke them with \
+             `thalweg acl remove`, list them in the file, or add --keep-unlisted"
+        } else {
+            "--revoke-unlisted revokes them; if another file gives them, add --keep-unlisted"
+        };
+        let text = format!(
+            "nothing was changed, because these permissions are not in the file and would stay \
+             in force:\n  {}",
+            lines.join("\n  ")
+        );
+        Err(Failure::failed(text).with_hint(hint))
+    }
+}
 
 /// Something that stays although the file does not name it.
 #[derive(Serialize)]

@@ -35,22 +35,23 @@ fn acls_and_quotas_are_planned_and_applied() {
     secured.run("quota set billing --produce 1MiB --connections 10").good();
     secured.write("file.toml", format!("{TOPIC}{ACCESS}"));
 
-    let planned = secured.run("topic apply file.toml --dry-run").good();
+    let apply = |options: &str| secured.run(&format!("topic apply file.toml {options}"));
+    let planned = apply("--keep-unlisted --dry-run").good();
     for text in ["1 to create", "4 ACLs to add, 1 as the file says", "1 quota to set, 0 as"] {
         assert!(planned.stdout.contains(text), "{planned:?}");
     }
     assert!(planned.stderr.contains(r#""billing" to read topic "orders""#), "{planned:?}");
     assert!(!planned.stderr.contains("shipping"), "{planned:?}");
-    secured.run("topic apply file.toml").failed(2, &["use --yes"]);
+    apply("--keep-unlisted").failed(2, &["use --yes"]);
 
-    let made = json_of(&secured, "topic apply file.toml --yes");
+    let made = json_of(&secured, "topic apply file.toml --keep-unlisted --yes");
     assert_eq!(made["acls"].as_array().unwrap().len(), 4);
     let quota = json!({
         "user": "billing", "client_id": null, "key": "producer_byte_rate",
         "before": 1_048_576.0, "value": 2_097_152.0,
     });
     assert_eq!(made["quotas"], json!([quota]));
-    assert!(secured.run("topic apply file.toml").good().stdout.contains("nothing to change"));
+    assert!(apply("--keep-unlisted").good().stdout.contains("nothing to change"));
     assert_eq!(json_of(&secured, "acl list").as_array().unwrap().len(), 7);
     assert!(secured.run("quota list").good().stdout.contains("10 connections"));
     assert!(secured.run("user can billing write payments.eu").stdout.starts_with("allowed"));

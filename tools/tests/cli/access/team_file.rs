@@ -57,7 +57,7 @@ fn team_gets_its_roles_and_cannot_lift_its_rules() {
 
     secured.run("user grant shop --monitor").good();
     secured.write("team.toml", TEAM.replace("max = 4", "max = 400"));
-    shop("topic apply team.toml --yes").failed(1, &["alter-configs"]);
+    shop("topic apply team.toml --keep-unlisted --yes").failed(1, &["alter-configs"]);
 }
 
 #[test]
@@ -137,6 +137,30 @@ fn dead_letter_topic_keeps_a_rule_that_its_default_breaks() {
 }
 
 #[test]
+fn right_that_leaves_the_file_needs_a_decision() {
+    let secured = start();
+    let may_read = || secured.run("user can shop read prices").code == 0;
+    let with_prices = TEAM.replace("read = [", "read = ['prices', ");
+    secured.write("team.toml", &with_prices);
+    secured.run("topic apply team.toml --yes").good();
+
+    // A denial that stays opens nothing.
+    secured.run("acl add shop write --topic shop.audit --deny").good();
+    secured.run("topic apply team.toml --yes").good();
+
+    secured.write("team.toml", format!("{TEAM}[[topic]]\nname = 'shop.new'\npartitions = 1\n"));
+    for option in ["--dry-run", "--yes", "--yes --output json"] {
+        let named = ["prices", "--revoke-unlisted", "--keep-unlisted"];
+        secured.run(&format!("topic apply team.toml {option}")).failed(1, &named);
+    }
+    secured.run("topic describe shop.new").failed(1, &[]);
+    secured.run("topic apply team.toml --keep-unlisted --yes").good();
+    assert!(may_read());
+    secured.run(&format!("{REVOKE} --yes")).good();
+    assert!(!may_read());
+}
+
+#[test]
 fn only_unlisted_permissions_of_named_users_are_revoked() {
     let secured = start();
     secured.add("deploy", "--admin");
@@ -157,12 +181,15 @@ fn only_unlisted_permissions_of_named_users_are_revoked() {
     secured.write("team.toml", format!("{TEAM}{further}"));
     let deploy = |line: &str| secured.run_as("deploy", line).good();
     let may = |right: &str| secured.run(&format!("user can {right}")).code == 0;
-    deploy("topic apply team.toml --yes");
-    let plan = deploy(&format!("{REVOKE} --dry-run")).stdout;
+    deploy("topic apply team.toml --keep-unlisted --yes");
+    let kept = ["\"deploy\"", "topic \"news\"", "acl remove"];
+    secured.run_as("deploy", &format!("{REVOKE} --yes")).failed(1, &kept);
+    let revoke = format!("{REVOKE} --keep-unlisted");
+    let plan = deploy(&format!("{revoke} --dry-run")).stdout;
     assert!(plan.contains("2 ACLs to revoke") && plan.contains("9 to keep"), "{plan}");
     assert!(may("shop read ledger"));
 
-    let applied = deploy(&format!("{REVOKE} --yes --output json")).json();
+    let applied = deploy(&format!("{revoke} --yes --output json")).json();
     let kinds = applied["kept"].as_array().unwrap().iter().map(|it| it["kind"].as_str().unwrap());
     let mut kinds: Vec<&str> = kinds.collect();
     kinds.dedup();
@@ -170,12 +197,12 @@ fn only_unlisted_permissions_of_named_users_are_revoked() {
     assert_eq!(applied["revoked_acls"].as_array().unwrap().len(), 2);
     assert!(!may("shop read ledger") && !may("shop write shop.audit"));
     assert!(may("shop read shop.orders") && may("other read ledger") && may("other describe news"));
-    let again = deploy(REVOKE).stdout;
+    let again = deploy(&revoke).stdout;
     assert!(again.contains("nothing to change") && again.contains("9 to keep"), "{again}");
     assert!(again.contains("shop.old") && !again.contains("ledger"), "{again}");
 
     // Another caller revokes what the user without roles has.
-    secured.run(&format!("{REVOKE} --yes")).good();
+    secured.run(&format!("{revoke} --yes")).good();
     assert!(!may("deploy read ledger"));
 }
 

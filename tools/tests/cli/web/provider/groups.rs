@@ -59,6 +59,30 @@ fn only_members_get_the_rights_of_a_group() {
 }
 
 #[test]
+fn path_of_a_group_escapes_no_denial() {
+    let provider = StandIn::start();
+    let secured = provider.broker();
+    secured.run("user grant Group:shop --write orders").good();
+    secured.run("acl add Group:interns write --topic orders --deny").good();
+    for (groups, may_write) in [
+        (&["/shop"][..], true),
+        (&["shop", "/interns"], false),
+        (&["shop", "/eu/interns"], false),
+        (&["/partners/shop"], false),
+    ] {
+        secured.write("token", provider.token(&json!({ "groups": groups })));
+        let ran = secured.run("produce orders --token-file token");
+        if may_write {
+            ran.good();
+        } else {
+            ran.failed(1, groups);
+        }
+        let can = format!("user can ada write orders --member-of {}", groups.join(" --member-of "));
+        assert_eq!(secured.run(&can).code == 0, may_write, "{groups:?}");
+    }
+}
+
+#[test]
 fn file_revokes_no_right_of_the_callers_groups() {
     let provider = StandIn::start();
     let secured = provider.broker();
@@ -66,7 +90,9 @@ fn file_revokes_no_right_of_the_callers_groups() {
     secured.write("token", provider.token(&json!({"groups": ["operators"]})));
     let groups = "[[user]]\nname = 'Group:operators'\n[[user]]\nname = 'Group:analysts'\n";
     secured.write("groups.toml", groups);
-    secured.run("topic apply groups.toml --revoke-unlisted --yes --token-file token").good();
+    let apply = "topic apply groups.toml --revoke-unlisted --yes --token-file token";
+    secured.run(apply).failed(1, &["Group:operators"]);
+    secured.run(&format!("{apply} --keep-unlisted")).good();
     let may_read = |group: &str| {
         secured.run(&format!("user can ada read orders --member-of {group}")).code == 0
     };
