@@ -20,6 +20,23 @@ words! {
     }
 }
 
+/// The address in the header `Host`, if it is an IP address, localhost, or one of `names`. The
+/// owner of any other name could point it at this server, which would make the owner's pages its
+/// origin (DNS rebinding).
+pub fn known_host(header: &str, names: &[String]) -> Option<Address> {
+    let address: Address = header.parse().or_else(|_| format!("{header}:80").parse()).ok()?;
+    let is_named = names.iter().any(|name| name.eq_ignore_ascii_case(&address.host));
+    (is_named || address.is_loopback() || address.ip().is_some()).then_some(address)
+}
+
+/// The refusal of a header `Host` that is not [known](known_host) to a broker.
+pub fn unknown_host_message(header: &str) -> String {
+    format!(
+        "the host {header:?} is unknown here; use an IP address or localhost, or add the name to the broker's setting \
+         http_hosts"
+    )
+}
+
 settings! {
     /// The built-in schema registry, and another registry to decode records with.
     pub struct SchemaRegistryConfig in "schema_registry" {

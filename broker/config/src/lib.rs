@@ -55,7 +55,7 @@ pub use group_settings::{
     OffsetReset, QUEUE_AUTO_CREATED, QUEUE_OFFSET_RESET, QUEUE_PAUSED,
 };
 pub use groups::{GroupRetention, GroupsConfig, TransactionsConfig};
-pub use http::{HttpApiMode, SchemaRegistryConfig};
+pub use http::{HttpApiMode, SchemaRegistryConfig, known_host, unknown_host_message};
 pub use kafka::{
     HostFacts, KafkaSetting, Property, counterparts_table, is_named_properties, parse_properties,
 };

@@ -33,18 +33,20 @@ const KINDS: [(&str, Make); 8] = [
     }),
     ("giant path", |rng| {
         let path = "%00/../".repeat(rng.usize(1..100_000));
-        format!("GET /{path} HTTP/1.1\r\nHost: x\r\n\r\n").into_bytes()
+        format!("GET /{path} HTTP/1.1\r\nHost: localhost\r\n\r\n").into_bytes()
     }),
     ("body without end", |rng| {
-        let head = b"POST /readyz HTTP/1.1\r\nHost: x\r\nContent-Length: 999999999999\r\n\r\n";
+        let head =
+            b"POST /readyz HTTP/1.1\r\nHost: localhost\r\nContent-Length: 999999999999\r\n\r\n";
         [&head[..], &vec![0; rng.usize(1..1 << 20)]].concat()
     }),
     ("chunks without end", |rng| {
-        let head = b"POST /metrics HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n";
+        let head =
+            b"POST /metrics HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n";
         [&head[..], &b"7fffffff\r\nabc\r\n".repeat(rng.usize(1..1_000))].concat()
     }),
     ("requests without end", |rng| {
-        let request = b"GET /metrics?format=json HTTP/1.1\r\nHost: x\r\n\r\n";
+        let request = b"GET /metrics?format=json HTTP/1.1\r\nHost: localhost\r\n\r\n";
         request.repeat(rng.usize(1..2_000))
     }),
 ];

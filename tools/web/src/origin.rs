@@ -3,8 +3,6 @@
 //!
 //! The pages of the origins in `http_origins` may use the API, but never with those cookies.
 
-use std::net::IpAddr;
-
 use axum::http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
     ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_METHOD,
@@ -12,9 +10,9 @@ use axum::http::header::{
     X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::request::Parts;
-use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
+use thalweg_config::{known_host, unknown_host_message};
 
 use crate::error::HttpError;
 use crate::options::Options;
@@ -92,28 +90,17 @@ pub(crate) fn check(request: &Parts, options: &Options) -> Result<(), HttpError>
     Ok(())
 }
 
-/// Refuses names whose owner could point them at this server, which would make the owner's pages
-/// its origin (DNS rebinding).
 fn check_host(host: &str, options: &Options) -> Result<(), HttpError> {
-    let authority = host.parse::<Authority>().ok().filter(|_| !host.contains('@'));
-    let name = authority.as_ref().map_or("", Authority::host).trim_matches(['[', ']']);
-    let is_named = |known: &str| known.eq_ignore_ascii_case(name);
-    if is_named("localhost") || options.hosts.iter().any(|known| is_named(known)) {
-        return Ok(());
-    }
-    match name.parse::<IpAddr>() {
-        Ok(address) if options.is_local && !address.to_canonical().is_loopback() => {
-            Err(not_local(&format!("is for {address}")))
+    let Some(address) = known_host(host, &options.hosts) else {
+        let message = unknown_host_message(host);
+        return Err(HttpError::new(StatusCode::FORBIDDEN, "unknown_host", message));
+    };
+    let is_listed = options.hosts.contains(&address.host);
+    match address.ip() {
+        Some(ip) if options.is_local && !ip.is_loopback() && !is_listed => {
+            Err(not_local(&format!("is for {ip}")))
         }
-        Ok(_) => Ok(()),
-        Err(_) => Err(HttpError::new(
-            StatusCode::FORBIDDEN,
-            "unknown_host",
-            format!(
-                "the host {host:?} is unknown here; use an IP address or localhost, or add the name to the broker's \
-                 setting http_hosts"
-            ),
-        )),
+        _ => Ok(()),
     }
 }
 

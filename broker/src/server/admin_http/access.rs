@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::StatusCode;
-use axum::http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
+use axum::http::header::{AUTHORIZATION, HOST, WWW_AUTHENTICATE};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use thalweg_auth::{
     HttpCredentials, LoginContext, LoginError, LoginSession, Resource, log_in_over_http,
 };
-use thalweg_config::{AccessMode, BrokerConfig, HttpApiMode};
+use thalweg_config::{AccessMode, BrokerConfig, HttpApiMode, known_host, unknown_host_message};
 use thalweg_protocol::access::Operation;
 use thalweg_service::api::Services;
 use tokio::sync::SetOnce;
@@ -33,6 +33,9 @@ pub(in crate::server) struct HttpAccess {
     has_open_metrics: bool,
     pub(super) is_api_local: bool,
     policy: LoginPolicy,
+    /// The names that the header `Host` may have. `None` beyond loopback, where monitors use names
+    /// that the broker does not know.
+    hosts: Option<Vec<String>>,
     /// Set when the broker has started, and with that knows its users and ACLs.
     started: Arc<SetOnce<ClientService>>,
 }
@@ -48,6 +51,9 @@ pub(super) async fn check_access(
     mut request: Request,
     next: Next,
 ) -> Response {
+    if let Some(refusal) = access.refusal_of_host(&request) {
+        return refusal.into_response();
+    }
     let authorization = request
         .headers()
         .get(AUTHORIZATION)
@@ -86,8 +92,18 @@ impl HttpAccess {
             has_open_metrics: config.access.open_metrics,
             is_api_local: config.http_api == HttpApiMode::Local,
             policy: LoginPolicy::new(config, config.http_logins(), bound),
+            hosts: bound.to_canonical().is_loopback().then(|| own_hosts(config)),
             started,
         }
+    }
+
+    /// Keeps a web page from reading a loopback address through the user's browser, which always
+    /// sends the header.
+    fn refusal_of_host(&self, request: &Request) -> Option<HttpRefusal> {
+        let names = self.hosts.as_deref()?;
+        let host = String::from_utf8_lossy(request.headers().get(HOST)?.as_bytes());
+        let refusal = || HttpRefusal::new(StatusCode::FORBIDDEN, unknown_host_message(&host));
+        known_host(&host, names).is_none().then(refusal)
     }
 
     pub(super) fn login_context(&self, peer: &HttpPeer) -> LoginContext {
@@ -131,6 +147,13 @@ impl HttpAccess {
             rights.allows(&services.metadata.image(), Operation::Describe, Resource::Cluster)
         })
     }
+}
+
+/// The names that the operator has given to this broker.
+fn own_hosts(config: &BrokerConfig) -> Vec<String> {
+    let advertised = config.listeners.iter().map(|listener| listener.advertised_at(0).host);
+    let bound = config.http_address.iter().map(|address| address.host.clone());
+    config.http_hosts.iter().map(|host| host.0.clone()).chain(advertised).chain(bound).collect()
 }
 
 pub(super) struct AdminPortCaller {

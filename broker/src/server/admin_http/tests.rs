@@ -48,7 +48,7 @@ impl Server {
     async fn ask(&self, path: &str, headers: &str) -> (String, String) {
         let mut stream = TcpStream::connect(self.address).await.unwrap();
         let request =
-            format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{headers}\r\n");
+            format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{headers}\r\n");
         stream.write_all(request.as_bytes()).await.unwrap();
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await.unwrap();
@@ -135,7 +135,7 @@ async fn unknown_path_lists_known_ones() {
 async fn stops_despite_open_connection() {
     let server = Server::start().await;
     let mut idle = TcpStream::connect(server.address).await.unwrap();
-    idle.write_all(b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
+    idle.write_all(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
     let mut first = [0; 15];
     idle.read_exact(&mut first).await.unwrap();
     assert_eq!(&first, b"HTTP/1.1 200 OK");
@@ -160,7 +160,7 @@ async fn idle_connection_is_closed() {
 async fn head_that_keeps_growing_is_closed() {
     let server = Server::start_within(Duration::from_millis(200)).await;
     let growing = "GET /healthz HTTP/1.1\r\nX-Slow: ";
-    for earlier in ["", "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"] {
+    for earlier in ["", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"] {
         let mut slow = TcpStream::connect(server.address).await.unwrap();
         slow.write_all(format!("{earlier}{growing}").as_bytes()).await.unwrap();
         let closed = tokio::time::timeout(Duration::from_secs(20), async {
@@ -191,7 +191,7 @@ async fn connection_is_not_idle_while_the_broker_is_busy() {
     let idle_max = Duration::from_millis(100);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-    stream.write_all(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
+    stream.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
     let metrics = Metrics::new(&BrokerConfig::default());
     let tls = TlsAcceptor::off(Arc::new(SystemClock::new()), Arc::clone(&metrics.security));
     let slow = move |ConnectInfo(peer): ConnectInfo<HttpPeer>| async move {

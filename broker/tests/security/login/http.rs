@@ -18,7 +18,7 @@ const WRONG: &str = "Basic YWRtaW46d3Jvbmc=";
 
 fn get(broker: &Secured, path: &str, header: Option<&str>, user: Option<&str>) -> HttpReply {
     let address = broker.broker().http_address().unwrap().to_string();
-    let mut https = Http::at(&address).header("Host", "test").tls(tls_as(broker, user));
+    let mut https = Http::at(&address).header("Host", "localhost").tls(tls_as(broker, user));
     if let Some(value) = header {
         https = https.header("Authorization", value);
     }

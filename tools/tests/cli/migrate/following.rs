@@ -5,6 +5,7 @@ use std::net::TcpListener;
 
 use rustix::process::Signal;
 use serde_json::json;
+use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, Metrics, get_blocking, thalweg, until_blocking, wait};
 use thalweg_launcher::process;
 
@@ -102,4 +103,16 @@ fn copier_ends_if_its_source_becomes_another_cluster() {
     let _other = Broker::spawn(&mut serve, &data);
     assert_eq!(wait(&mut copier.process).code(), Some(1));
     assert!(copier.await_note("error: ").contains("cluster"));
+}
+
+#[test]
+fn metrics_refuse_a_foreign_host() {
+    let pair = Pair::start();
+    let copier = pair.follow("--metrics 127.0.0.1:0");
+    let address = copier.await_note("serving metrics at http://").replace("/metrics", "");
+    let own = Http::at(&address);
+    own.get("/healthz").good();
+    for path in ["/metrics", "/healthz"] {
+        own.header("Host", "foreign.test").get(path).failed(403, &["unknown host"]);
+    }
 }

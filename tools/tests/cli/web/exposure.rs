@@ -37,13 +37,17 @@ fn foreign_page_neither_reads_nor_changes() {
         foreign.get("/v1/topics").failed(403, &[cause]);
         foreign.json("POST", "/v1/topics", &json!({ "topic": "forged" })).failed(403, &[cause]);
         assert_eq!(foreign.get("/").status, 403, "{name}: {value}");
-        foreign.get("/metrics").good();
+        for path in ["/metrics", "/can-stop", "/readyz", "/healthz"] {
+            let is_refused = foreign.get(path).status == 403;
+            assert_eq!(is_refused, cause == "http_hosts", "{path} with {name}: {value}");
+        }
     }
     own.get("/v1/topics/forged").failed(404, &["unknown_topic"]);
 
     for host in ["localhost:9644", "[::1]:9644", "CONSOLE.test"] {
         let page = own.header("Host", host).header("Origin", &format!("http://{host}"));
         page.header("Sec-Fetch-Site", "same-origin").get("/v1/topics").good();
+        page.get("/metrics").good();
     }
     let link = own.header("Sec-Fetch-Site", "cross-site").header("Sec-Fetch-Mode", "navigate");
     link.header("Sec-Fetch-Dest", "document").get("/").good();
