@@ -58,6 +58,14 @@ start() {
     fail "the container did not become healthy"
 }
 
+# refusal <text> <options and image>...: the broker does not start, and names the text.
+refusal() {
+    local said
+    ! said=$(timeout 60 "$engine" run --rm --pull never --name "$name" "${@:2}" 2>&1) || fail "the broker has started"
+    [[ $said = *"$1"* ]] || fail "the refusal lacks $1: $said"
+    echo "ok: a refusal names $1"
+}
+
 produce() {
     echo "$2" | timeout 60 kcat -b "localhost:$1" -P -t events
 }
@@ -71,9 +79,13 @@ scripts/debian-package.sh kcat kcat
 PATH=$PATH:$PWD/target/programs
 trap clean_up EXIT
 
-start --publish 127.0.0.1:9092:9092 "$image"
+refusal "THALWEG_ACCESS__MODE=open" "$image"
+open=(--env THALWEG_ACCESS__MODE=open)
+refusal "THALWEG_WITHOUT_VOLUME=true" "${open[@]}" --env THALWEG_DATA_DIRS=/tmp/data "$image"
+
+start "${open[@]}" --publish 127.0.0.1:9092:9092 "$image"
 produce 9092 first
-expect "kcat produces and consumes without a setting" first "$(consume 9092)"
+expect "kcat produces and consumes with the default addresses" first "$(consume 9092)"
 expect "the user is not root" 65532:65532 "$(inspect '{{.Config.User}}')"
 expect "commands run inside the container" first "$("$engine" exec "$name" thalweg consume events)"
 "$engine" stop --time 60 "$name" >/dev/null
@@ -82,7 +94,7 @@ expect "process 1 stops in order" "0 1" "$(inspect '{{.State.ExitCode}}') $(coun
 "$engine" network create "$name" >/dev/null
 confined=(--read-only --cap-drop ALL --security-opt no-new-privileges --volume "$name:/var/lib/thalweg")
 elsewhere=(--network "$name" --publish 127.0.0.1:19092:9092 --env THALWEG_ADVERTISE=127.0.0.1:19092)
-start "${confined[@]}" "${elsewhere[@]}" "$image"
+start "${open[@]}" "${confined[@]}" "${elsewhere[@]}" "$image"
 produce 19092 first
 expect "another port works, with a read-only root and no capabilities" first "$(consume 19092)"
 echo second | "$engine" run --rm --interactive --pull never --network "$name" "$image" produce events --broker "$name:29092"
@@ -94,12 +106,12 @@ expect "a new container finds the records of a killed container" "first second" 
 
 expect "a volume gives no warning" 0 "$(count_in_log 'on no volume')"
 start --env KAFKA_LOG_DIRS=/tmp/kraft-combined-logs "$image"
-expect "a data folder outside of the volume gives a warning" 1 "$(count_in_log 'on no volume')"
+expect "Kafka's folder outside of the volume gives a warning" 1 "$(count_in_log 'on no volume')"
 
-start --publish 127.0.0.1:9644:9644 --env THALWEG_HTTP_API=write "$image"
+start "${open[@]}" --publish 127.0.0.1:9644:9644 --env THALWEG_HTTP_API=write "$image"
 expect "the console answers on the host" 200 "$(curl -s -o /dev/null -w '%{http_code}' http://localhost:9644/)"
 
-start --memory 256m "$image"
+start "${open[@]}" --memory 256m "$image"
 expect "the budgets follow the memory limit" 1 "$(count_in_log 'limit=256MiB requests=32MiB')"
 
 start "$image" serve --secure

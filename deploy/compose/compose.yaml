@@ -11,6 +11,8 @@ x-environment: &environment
   # The same list on all brokers: they form the cluster once all three run.
   THALWEG_JOIN: broker-1:29092,broker-2:29092,broker-3:29092
   THALWEG_CLUSTER_SECRET_FILE: /run/secrets/cluster
+  # Everybody who reaches a port may read and delete everything.
+  THALWEG_ACCESS__MODE: open
   # A broker serves the console and the HTTP API beyond loopback only with this setting.
   THALWEG_HTTP_API: write
 

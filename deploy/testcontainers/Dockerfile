@@ -16,8 +16,8 @@ RUN mkdir -p /etc/confluent/docker /var/lib/thalweg && cd /etc/confluent/docker 
     printf '#!/bin/sh\nexit 0\n' >configure && chmod 755 configure && \
     ln -s /etc/kafka/docker/run run && ln -s run launch
 
-# The disks of test machines are often nearly full.
-ENV HOME=/var/lib/thalweg THALWEG_CONTAINER=true THALWEG_STORAGE__FREE_BYTES_MIN=1MiB
+# The data ends with the test, and the disks of test machines are often nearly full.
+ENV HOME=/var/lib/thalweg THALWEG_CONTAINER=true THALWEG_WITHOUT_VOLUME=true THALWEG_STORAGE__FREE_BYTES_MIN=1MiB
 WORKDIR /var/lib/thalweg
 EXPOSE 9092 9644
 CMD ["/etc/kafka/docker/run"]

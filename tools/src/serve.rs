@@ -26,9 +26,10 @@ use std::sync::{Arc, mpsc};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use rustix::fs::Mode;
 use rustix::net::sockopt::ipv6_v6only;
 use rustix::net::{AddressFamily, SocketType, socket};
-use rustix::process::getppid;
+use rustix::process::{getppid, umask};
 use serde::Serialize;
 use thalweg_broker::{Broker, HttpApi, Retirement};
 use thalweg_client::BrokerId;
@@ -150,6 +151,10 @@ struct LifetimeArgs {
     /// Stop when the process that has started the broker ends, even if that process is killed
     #[arg(long)]
     exit_with_parent: bool,
+
+    /// Accept that the data is on no volume, and is deleted with the container
+    #[arg(long, env = "THALWEG_WITHOUT_VOLUME", value_parser = BoolishValueParser::new())]
+    without_volume: bool,
 }
 
 impl ServeArgs {
@@ -187,6 +192,8 @@ impl ServeArgs {
         if let Err(error) = raise_open_files_max() {
             tracing::warn!(%error, "the limit of open files stays as it is");
         }
+        // No file of a broker is for everybody. The group keeps what the inherited mask allows.
+        umask(umask(Mode::RWXO) | Mode::RWXO);
         log_budgets(&config);
         let (stop, reasons) = mpsc::channel();
         let has_started = Arc::new(AtomicBool::new(false));
@@ -202,9 +209,7 @@ impl ServeArgs {
         let security = secure.zip(cluster.as_ref()).map(|(folder, image)| {
             secure::introduce(&folder, &config, &listen, &image.cluster().to_string())
         });
-        if self.container && !self.lifetime.temporary {
-            container::check_volumes(&config);
-        }
+        container::warn_of_missing_volume(&config);
         let clients = self.container.then(|| container::introduce(&config, &listen));
         let web = web::url(&config, broker.http_address());
         let listener = if self.container { container::published_listener(&config) } else { 0 };
@@ -278,6 +283,7 @@ impl ServeArgs {
             };
             config = match candidates.next() {
                 Some(defaults) if error.is_taken() => self.config(Some(defaults))?,
+                _ if error.needs_decision() => return Err(Failure::usage(error.to_string())),
                 _ => return Err(Failure::failed(error.to_string())),
             };
         }
@@ -306,8 +312,14 @@ impl ServeArgs {
         if let Some(folder) = &self.temporary_folder {
             folder.check(&config)?;
         }
+        let data_dirs: Vec<_> = config.data_dirs.iter().map(|dir| absolute(dir)).collect();
+        let LifetimeArgs { temporary, without_volume, .. } = self.lifetime;
+        let needs_volume = self.container && !temporary && !without_volume;
+        let without_volume =
+            data_dirs.iter().find(|dir| needs_volume && container::lacks_volume(dir));
         Ok(BrokerConfig {
-            data_dirs: config.data_dirs.iter().map(|dir| absolute(dir)).collect(),
+            folder_without_volume: without_volume.cloned(),
+            data_dirs,
             cluster_secret_file: config.cluster_secret_file.as_deref().map(absolute),
             release: Some(env!("RELEASE").to_owned()),
             is_temporary: self.temporary_folder.is_some(),

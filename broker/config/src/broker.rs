@@ -77,8 +77,8 @@ settings! {
         /// each case.
         http_api: HttpApiMode = HttpApiMode::Local, Allowed::OneOf(HttpApiMode::NAMES);
         /// Further host names under which the HTTP API and the console are reached, such as that of
-        /// a proxy. IP addresses and localhost are always accepted, and unless `http_api` is
-        /// "local", the advertised hosts.
+        /// a proxy; on a loopback address also the metrics and health checks. IP addresses and
+        /// localhost are always accepted, and unless `http_api` is "local", the advertised hosts.
         http_hosts: Vec<Text> = Vec::new(), Allowed::Form("a list of names such as \"console.example\"");
         /// The origins of other web pages that may use the HTTP API, each exactly as browsers send
         /// it. The console's cookie does not count for them.
@@ -186,6 +186,12 @@ settings! {
         /// Whether access is open although Kafka's settings have an authorizer. The start notes
         /// that in the data folder.
         is_opened_as_in_kafka: bool,
+        /// Whether a setting is given under Kafka's name. Such a broker has Kafka's defaults: it
+        /// may be open to the network, and keep its data outside of a volume.
+        has_kafka_settings: bool,
+        /// A data folder that is deleted with the broker's container, unless the operator has
+        /// accepted that.
+        folder_without_volume: Option<PathBuf>,
         /// The name of the release that the broker reports to the cluster, if the program knows
         /// more than the version of this library, such as its commit.
         release: Option<String>,

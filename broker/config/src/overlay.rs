@@ -35,6 +35,7 @@ const VARIABLES_OF_TOOLS: &[&str] = &[
     "THALWEG_FROM_CONFIG",
     "THALWEG_FROM_TOKEN_FILE",
     "THALWEG_PASSWORD",
+    "THALWEG_WITHOUT_VOLUME",
 ];
 
 const SECURITY_SECTIONS: [&str; 4] = ["tls.", "access.", "oidc.", "audit."];
@@ -341,8 +342,10 @@ impl BrokerConfig {
         memory_limit: Option<ByteSize>,
         cores: usize,
     ) -> Result<Self, ConfigErrors> {
-        let Collected { settings, warnings, mut errors, is_opened_as_in_kafka } = collected;
-        let mut config = Self { warnings, is_opened_as_in_kafka, ..Self::default() };
+        let Collected { settings, warnings, mut errors, is_opened_as_in_kafka, has_kafka_settings } =
+            collected;
+        let mut config =
+            Self { warnings, is_opened_as_in_kafka, has_kafka_settings, ..Self::default() };
         for setting in &settings {
             if let Err(refused) = config.put(&setting.key, &setting.raw) {
                 errors.push(explain(setting, refused));

@@ -1,6 +1,8 @@
 //! Combines the settings for security: the TLS and the logins of each listener, errors for settings
 //! that contradict each other, and warnings for settings that leave data exposed.
 
+use std::net::SocketAddr;
+
 use thalweg_protocol::access::TOKEN_GROUP_PREFIX;
 
 use super::broker::BrokerConfig;
@@ -88,6 +90,25 @@ impl BrokerConfig {
     /// nobody could remove it.
     pub fn manages_access(&self) -> bool {
         self.access.mode() != AccessMode::Open || self.lets_anybody_manage_access()
+    }
+
+    /// The first of the bound addresses at which other machines may do everything, although no
+    /// setting has chosen that. `listeners` are in the order of their setting.
+    pub fn open_by_omission(
+        &self,
+        listeners: &[SocketAddr],
+        http: impl IntoIterator<Item = SocketAddr>,
+    ) -> Option<SocketAddr> {
+        if self.access.mode.is_some() || self.has_kafka_settings {
+            return None;
+        }
+        let is_open =
+            |listener: &Listener| listener.security.apply(&self.tls).mode() != TlsMode::Mutual;
+        let listeners = self.listeners.iter().zip(listeners);
+        let listeners =
+            listeners.filter_map(|(listener, bound)| is_open(listener).then_some(*bound));
+        let http = http.into_iter().filter(|_| self.is_http_open());
+        listeners.chain(http).find(|bound| !bound.ip().to_canonical().is_loopback())
     }
 
     fn is_http_open(&self) -> bool {

@@ -248,6 +248,8 @@ pub(crate) struct Collected {
     pub(crate) errors: Vec<ConfigError>,
     /// Whether access is open although Kafka's settings have an authorizer.
     pub(crate) is_opened_as_in_kafka: bool,
+    /// Whether a setting with an effect is given under Kafka's name.
+    pub(crate) has_kafka_settings: bool,
 }
 
 /// Declares a group of settings, each as a field with description, type, default and allowed

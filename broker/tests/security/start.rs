@@ -39,8 +39,8 @@ fn space_after_the_admins_password_gets_a_warning() {
 }
 
 #[test]
-fn data_folder_is_private_unless_access_is_open() {
-    for (access, expected) in [(AccessMode::Open, 0o755), (AccessMode::Report, 0o700)] {
+fn data_folder_is_never_for_everybody() {
+    for (access, expected) in [(AccessMode::Open, 0o750), (AccessMode::Report, 0o700)] {
         let mut secured = Secured::new(TlsMode::Off, access);
         let data = secured.path("data");
         fs::create_dir(&data).unwrap();

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use thalweg_config::{Address, BrokerConfig, Protocol, TlsMode};
+use thalweg_config::{AccessMode, Address, BrokerConfig, Protocol, TlsMode};
 use thalweg_operations::values::shell_word;
 
 /// Returns the command, or says what is missing. Without a secret, brokers accept each other over
@@ -29,6 +29,12 @@ pub(super) fn command(
         return format!(
             "thalweg serve --join {join} --config FILE\n           \
              with this broker's settings for security, and a certificate for the other machine"
+        );
+    }
+    if config.access.mode() != AccessMode::Open {
+        return format!(
+            "thalweg serve --join {join} --config FILE\n           \
+             with this broker's settings for security"
         );
     }
     let secret_file = config.cluster_secret_file.as_ref();

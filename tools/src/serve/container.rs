@@ -1,4 +1,4 @@
-//! `thalweg serve --container`: defaults with which a broker in a container needs no setting.
+//! `thalweg serve --container`: defaults with which a broker in a container needs no address.
 //!
 //! A client connects to the address that the broker advertises, and the host and other containers
 //! know a container by different addresses. So each has a listener:
@@ -12,6 +12,7 @@
 //! configuration file.
 
 use std::net::SocketAddr;
+use std::path::Path;
 
 use thalweg_command::mounts;
 use thalweg_config::{Address, BrokerConfig};
@@ -49,18 +50,21 @@ pub(super) fn published_listener(config: &BrokerConfig) -> usize {
     listeners.position(|listener| listener.address.port != INTERNAL_PORT).unwrap_or_default()
 }
 
-/// Warns of data folders that end with the container. Compose files for Kafka often name a folder
-/// in `/tmp`.
-pub(super) fn check_volumes(config: &BrokerConfig) {
-    for folder in &config.data_dirs {
-        let file_system = mounts::file_system(folder).unwrap_or_default();
-        if file_system.contains("overlay") || file_system == "tmpfs" {
-            tracing::warn!(
-                folder = %folder.display(),
-                file_system,
-                "the data is on no volume, and is deleted with the container: mount a volume at this folder"
-            );
-        }
+/// Whether a folder, which need not exist yet, ends with the container.
+pub(super) fn lacks_volume(folder: &Path) -> bool {
+    let existing = folder.ancestors().find(|folder| folder.exists());
+    let file_system = existing.and_then(mounts::file_system).unwrap_or_default();
+    file_system.contains("overlay") || file_system == "tmpfs"
+}
+
+/// For the brokers that start without a volume: those of existing clusters, and those with Kafka's
+/// settings, whose Compose files often name a folder in `/tmp`.
+pub(super) fn warn_of_missing_volume(config: &BrokerConfig) {
+    if let Some(folder) = &config.folder_without_volume {
+        tracing::warn!(
+            folder = %folder.display(),
+            "the data is on no volume, and is deleted with the container: mount a volume at this folder"
+        );
     }
 }
 

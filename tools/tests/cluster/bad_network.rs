@@ -56,7 +56,8 @@ async fn start(folder: &Path, mut network: PodNetwork, setting: &str) -> (Vec<Ma
         let [listen, http] = [9092, 9644].map(|port| format!("{}:{port}", link.address()));
         let mut command = enter(&link);
         command.arg(built("thalweg"));
-        let settings = ["storage.free_bytes_min=1MiB", "initial_balance=off", setting];
+        let settings =
+            ["access.mode=open", "storage.free_bytes_min=1MiB", "initial_balance=off", setting];
         process::serve(&mut command, &data, &listen, &http, &settings);
         command.arg("--cluster-secret-file").arg(&secret);
         command.args(machines.first().into_iter().flat_map(|it| ["--join", &it.broker.address]));

@@ -11,6 +11,7 @@ use super::listeners::{HostFacts, KafkaListeners};
 use super::quorum::{KafkaControllers, check_roles, check_zookeeper};
 use super::security::translate_security;
 use super::topics::understood_topics;
+use super::variables::has_effect;
 use crate::broker::{BrokerConfig, Limits};
 use crate::error::ConfigError;
 use crate::listener::Listener;
@@ -65,6 +66,7 @@ pub(crate) fn translate(
     may_open: bool,
     collected: &mut Collected,
 ) {
+    collected.has_kafka_settings = given.iter().any(|property| has_effect(&property.name));
     let mut translation = Translation { given, own, machine, collected };
     if let Err(error) = translation.network(may_open) {
         translation.collected.errors.push(error);

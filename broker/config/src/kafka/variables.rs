@@ -32,14 +32,17 @@ pub(crate) fn read_variables(environment: &[(String, String)], settings: &mut Ka
 
 /// The warning for a start without `--kafka-env`, if the option would make a difference.
 pub(crate) fn unused_variables(environment: &[(String, String)]) -> Option<String> {
-    let counts = |variable: &&str| {
-        setting_name(variable).is_some_and(|name| is_translated(&name) || is_about_security(&name))
-    };
+    let counts = |variable: &&str| setting_name(variable).is_some_and(|name| has_effect(&name));
     let mut unused: Vec<&str> =
         environment.iter().map(|(variable, _)| variable.as_str()).filter(counts).collect();
     unused.sort_unstable();
     (!unused.is_empty())
         .then(|| format!("Kafka's variables count only with --kafka-env: {}", unused.join(", ")))
+}
+
+/// Whether the broker applies or refuses the setting of this name, and does not just ignore it.
+pub(super) fn has_effect(name: &str) -> bool {
+    is_translated(name) || is_about_security(name)
 }
 
 /// The name of the setting: `_` stands for a dot, `__` for an underscore, and `___` for a hyphen.

@@ -112,6 +112,8 @@ fn uncommented_sample_equals_the_defaults() {
             "entries",
             "warnings",
             "is_opened_as_in_kafka",
+            "has_kafka_settings",
+            "folder_without_volume",
             "release",
             "memory_limit",
             "is_temporary",

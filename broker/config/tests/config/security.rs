@@ -173,6 +173,29 @@ fn passwords_are_never_shown() {
 }
 
 #[test]
+fn open_address_needs_a_decision() {
+    let [near, far] = ["127.0.0.1:1", "192.0.2.1:1"].map(|text| text.parse().unwrap());
+    let is_open = |sources: ConfigSources, listener, http| {
+        load(&sources).open_by_omission(&[listener], [http]).is_some()
+    };
+    let kafkas = |name| ConfigSources::new().environment([(name, "1".to_owned())]);
+    let kafkas = |name: &str| kafkas(name.to_owned()).with_kafka_variables(true);
+    let tls = "tls.cert_file = 'c'\ntls.client_ca_file = 'ca'\n";
+    assert!(!is_open(file(""), near, near));
+    for (listener, http) in [(far, near), (near, far)] {
+        for undecided in [file(""), file(tls), kafkas("KAFKA_HEAP_OPTS")] {
+            assert!(is_open(undecided, listener, http));
+        }
+        let mutual = file(&format!("{tls}tls.mode = 'mutual'"));
+        for decided in
+            [file("access.mode = 'open'"), file(ENFORCED), mutual, kafkas("KAFKA_NODE_ID")]
+        {
+            assert!(!is_open(decided, listener, http));
+        }
+    }
+}
+
+#[test]
 fn gaps_beyond_loopback_get_a_warning() {
     let warnings = |text: &str| load(&file(text)).security_warnings().concat();
     let remote = "listeners = ['a:1']\naccess.admin_password_file = 'p'\n";

@@ -40,6 +40,19 @@ pub enum StartError {
         "this cluster has users or ACLs, but access.mode is not set, so this broker would let everybody do everything: start it with its settings for security, or set access.mode to \"open\" if that is intended"
     )]
     AccessModeMissing,
+    #[error(
+        "this broker would form a new cluster in which everybody who can reach {0} may read and delete everything; choose one way:\n  \
+         require TLS and logins:  add `--secure`, or for several machines run `thalweg security init FOLDER --hosts HOSTS`\n  \
+         admit everybody:         add `--set access.mode=open`, or set THALWEG_ACCESS__MODE=open"
+    )]
+    OpenByOmission(SocketAddr),
+    #[error(
+        "this broker would form a new cluster in {}, which is on no volume and is deleted with the container; choose one way:\n  \
+         keep the data:    mount a volume at that folder\n  \
+         accept its loss:  add `--without-volume`, or set THALWEG_WITHOUT_VOLUME=true",
+        .0.display()
+    )]
+    NoVolume(PathBuf),
     #[error(transparent)]
     Directory(#[from] OpenDirError),
     #[error(
@@ -73,6 +86,11 @@ pub enum StartError {
 }
 
 impl StartError {
+    /// Whether the settings lack a decision, so that another start with them would fail, too.
+    pub const fn needs_decision(&self) -> bool {
+        matches!(self, Self::OpenByOmission(_) | Self::NoVolume(_))
+    }
+
     /// Whether another process uses one of the ports or folders, so that the broker could start
     /// elsewhere.
     pub fn is_taken(&self) -> bool {

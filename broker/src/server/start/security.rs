@@ -2,17 +2,18 @@
 //! mode of access.
 
 use std::collections::BTreeSet;
-use std::fs::{self, Permissions};
-use std::io;
+use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use thalweg_cluster::Image;
 use thalweg_config::{AccessMode, BrokerConfig, OPENED_FILE, Password};
+use thalweg_runtime::{Excluded, restrict_folder};
 use thalweg_storage::OpenDirError;
 use thalweg_storage::fs::FileSystem;
 
 use super::error::StartError;
+use super::listening::Listening;
 
 /// Refuses contradictions and warns of gaps. Programs that embed a broker may have made its
 /// settings without loading them.
@@ -54,25 +55,29 @@ fn others_can_read(file: &Path) -> bool {
     fs::metadata(file).is_ok_and(|file| file.len() > 0 && file.permissions().mode() & 0o004 != 0)
 }
 
-/// Keeps other users of this machine from reading records and credentials past the ACLs.
+/// Keeps other users of this machine from reading records and credentials. With ACLs, not even the
+/// folder's group may read past them.
 pub(super) fn restrict_folders(config: &BrokerConfig) {
-    if config.access.mode() == AccessMode::Open {
-        return;
-    }
+    let is_open = config.access.mode() == AccessMode::Open;
+    let excluded = if is_open { Excluded::Others } else { Excluded::GroupAndOthers };
     for folder in &config.data_dirs {
-        if let Err(error) = restrict(folder) {
-            let folder = folder.display();
-            tracing::warn!(%folder, %error, "other users may read this data folder, and its mode cannot be set to 0700");
-        }
+        restrict_folder(folder, excluded);
     }
 }
 
-fn restrict(folder: &Path) -> io::Result<()> {
-    if fs::metadata(folder)?.permissions().mode() & 0o077 != 0 {
-        fs::set_permissions(folder, Permissions::from_mode(0o700))?;
-        tracing::info!(folder = %folder.display(), "only this user may enter the data folder now");
+/// Refuses to form a cluster that is open to the network, or ends with its container, only because
+/// a setting is missing. Existing clusters, and the brokers that join them, are not checked.
+pub(super) fn check_new_cluster(listening: &Listening) -> Result<(), StartError> {
+    let Listening { config, sockets, http_address, registry_address, .. } = listening;
+    let listeners: Vec<_> = sockets.iter().map(|(_, bound)| *bound).collect();
+    let http = http_address.iter().chain(registry_address).copied();
+    if let Some(address) = config.open_by_omission(&listeners, http) {
+        return Err(StartError::OpenByOmission(address));
     }
-    Ok(())
+    match &config.folder_without_volume {
+        Some(folder) if !config.has_kafka_settings => Err(StartError::NoVolume(folder.clone())),
+        _ => Ok(()),
+    }
 }
 
 /// Refuses to serve a secured cluster's data to everybody only because a setting or its file was

@@ -7,8 +7,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::sync::Mutex;
 
+use thalweg_protocol::TopicId;
+use thalweg_runtime::{Excluded, restrict_folder};
 use thalweg_safeguards::MutexExt;
-use thalweg_storage::object::CATALOG_FOLDER;
+use thalweg_storage::object::{CATALOG_FOLDER, SCHEMAS_FOLDER};
 
 use super::failure::BackendFailure;
 use crate::store::{StoreErrorKind, StoreOperation};
@@ -18,11 +20,13 @@ pub(super) struct FolderBackend {
     pub(super) skips_syncs: bool,
     /// The device and the inode that `root` had when it last had catalogs.
     with_catalogs: Mutex<Option<(u64, u64)>>,
+    /// The same for the last time that the folders below `root` were restricted.
+    restricted: Mutex<Option<(u64, u64)>>,
 }
 
 impl FolderBackend {
     pub(super) const fn new(root: PathBuf, skips_syncs: bool) -> Self {
-        Self { root, skips_syncs, with_catalogs: Mutex::new(None) }
+        Self { root, skips_syncs, with_catalogs: Mutex::new(None), restricted: Mutex::new(None) }
     }
 
     /// Refuses any request to a missing folder, which a write would create, and a write to a folder
@@ -43,6 +47,24 @@ impl FolderBackend {
             );
             return Err(BackendFailure::new(StoreErrorKind::NoFolder, detail));
         }
+        // The folder may be mounted long after the start.
+        if self.restricted.locked().replace(identity) != Some(identity) {
+            self.restrict_folders();
+        }
         Ok(())
+    }
+
+    /// Keeps other users of this machine from the existing objects; the process's umask covers new
+    /// objects. The root stays as it is, because it may also hold the files of other programs.
+    fn restrict_folders(&self) {
+        let is_of_store = |name: &str| {
+            [CATALOG_FOLDER, SCHEMAS_FOLDER].contains(&name) || name.parse::<TopicId>().is_ok()
+        };
+        // The request itself reports a folder that cannot be read.
+        for entry in self.root.read_dir().into_iter().flatten().flatten() {
+            if entry.file_name().to_str().is_some_and(is_of_store) {
+                restrict_folder(&entry.path(), Excluded::Others);
+            }
+        }
     }
 }

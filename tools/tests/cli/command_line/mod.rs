@@ -14,6 +14,7 @@ mod defaults;
 mod demo;
 mod disk_moves;
 mod exports;
+mod exposure;
 mod from_kafka;
 mod habits;
 mod input;

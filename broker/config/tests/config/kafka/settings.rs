@@ -97,7 +97,7 @@ fn each_counterpart_gets_the_value() {
         assert!(expected.topic_defaults.iter().all(|(key, it)| found.topic_defaults[key] == *it));
         found.topic_defaults = expected.topic_defaults.clone();
         found.warnings.clone_from(&expected.warnings);
-        assert_eq!(found, expected, "{kafkas}");
+        assert_eq!(found, BrokerConfig { has_kafka_settings: true, ..expected }, "{kafkas}");
         checked += 1;
     }
     assert!(checked > 50, "{checked}");
