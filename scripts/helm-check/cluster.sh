@@ -78,8 +78,8 @@ job_pod() {
 run_job() {
     local name map key args variables=("XDG_CONFIG_HOME=$work/job")
     mkdir -p "$work/job/thalweg"
-    field "pod/$1" .metadata.annotations.thalweg/contexts | sed 's/^broker = .*/broker = "127.0.0.1:9092"/' \
-        >"$work/job/thalweg/contexts.toml"
+    field "pod/$1" .metadata.annotations.thalweg/contexts |
+        sed -e 's/^broker = .*/broker = "127.0.0.1:9092"/' -e "s|/etc/thalweg/|$work/|" >"$work/job/thalweg/contexts.toml"
     while read -r name map key; do
         [ -z "$map" ] || variables+=("$name=$(field "configmap/$map" ".data.$key")")
     done < <(field "pod/$1" 'range .spec.containers[0].env[*]}{.name} {.valueFrom.configMapKeyRef.name} {.valueFrom.configMapKeyRef.key}{"\n"}{end')

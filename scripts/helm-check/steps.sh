@@ -2,7 +2,7 @@
 # shellcheck disable=SC2034,SC2154 # helm-check.sh reads `steps`, and cluster.sh sets `work`
 # The steps of helm-check.sh. Each begins without a release.
 
-steps=(broken_pods rolling_update same_size_rollback smaller_rollback failed_rollback kubectl_scale uninstall)
+steps=(broken_pods rolling_update same_size_rollback smaller_rollback failed_rollback kubectl_scale uninstall kept_mode)
 
 # release <option>...: installs or upgrades the release.
 release() { helm upgrade --install thalweg deploy/helm/thalweg --reset-values "$@" >"$work/notes"; }
@@ -21,7 +21,9 @@ after_drain() {
     "${@:3}" >/dev/null &
     helm=$!
     pod=$(job_pod)
+    echo "the password of the admin" >"$work/admin.password"
     ! run_job "$pod" || fail "the job has succeeded without a broker"
+    rm "$work/admin.password"
     grep -q 127.0.0.1:9092 "$work/job.log" || fail "the job has not tried to connect"
     expect "$1" replicas
     report "$pod" '{"phase":"Succeeded"}'
@@ -58,7 +60,7 @@ rolling_update() {
 # The job of the older revision needs neither a broker nor a login.
 same_size_rollback() {
     local helm pod
-    release
+    release --set auth.enabled=false
     release --set auth.enabled=true
     helm rollback thalweg 1 >/dev/null &
     helm=$!
@@ -103,5 +105,27 @@ uninstall() {
     helm uninstall thalweg --wait --timeout 1m >/dev/null
     await "" kubectl get services,statefulsets,pods,configmaps,jobs --selector app.kubernetes.io/instance=thalweg --output name
     expect "data-thalweg-0 data-thalweg-1 data-thalweg-2" field pvc '.items[*].metadata.name'
-    expect thalweg-cluster field secrets '.items[*].metadata.name'
+    expect "thalweg-admin thalweg-cluster" field secrets '.items[*].metadata.name'
+}
+
+access_mode() {
+    field statefulset/thalweg '.spec.template.spec.containers[0].args' | grep -o 'access.mode=[a-z]*' || echo none
+}
+
+# Without auth.enabled, an upgrade neither opens a cluster nor locks its clients out. Nor does a new release for old volumes.
+kept_mode() {
+    release --set auth.enabled=false
+    expect access.mode=open access_mode
+    release
+    expect none access_mode
+    await "thalweg thalweg thalweg" images
+    helm uninstall thalweg --wait --timeout 1m >/dev/null
+    release
+    expect none access_mode
+    release --set auth.enabled=true
+    release
+    expect access.mode=enforce access_mode
+    helm uninstall thalweg --wait --timeout 1m >/dev/null
+    release
+    expect access.mode=enforce access_mode
 }

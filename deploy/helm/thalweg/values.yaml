@@ -35,8 +35,9 @@ tls:
   caKey: ca.crt
 
 auth:
-  # Whether clients need a login and rights.
-  enabled: false
+  # Whether clients need a login and rights. With false, everybody who reaches a broker may read and delete everything.
+  # Not set: a new cluster gets logins, and an upgrade keeps the mode. Tools that only render the chart must set it.
+  enabled: null
   # The Secret whose key `password` holds the password of the user `admin`. Empty: the chart generates it.
   existingSecret: ""
 
@@ -100,14 +101,14 @@ serviceAccountName: ""
 
 # The web console and the HTTP API, on port 9644 of each pod.
 console:
-  # "off", "read", or "write", which also allows changes. With `auth.enabled`, users log in and have their own rights.
+  # "off", "read", or "write", which also allows changes. With logins, users have their own rights, and need TLS.
   mode: "off"
   # The host names under which browsers and programs reach that port, besides localhost and IP addresses.
   hosts: []
 
 # The REST API of the schema registry, on port 8081 of each pod and of the Service.
 schemaRegistry:
-  # With `auth.enabled`, serializers log in and have their own rights. Without it, all who reach the port may change schemas.
+  # With logins, serializers have their own rights, and need TLS. Without them, all who reach the port may change schemas.
   enabled: false
   # The host names under which serializers reach that port, besides those of the Service, localhost and IP addresses.
   hosts: []
@@ -126,7 +127,7 @@ external:
   # The networks that a load balancer admits, such as 203.0.113.0/24. Empty: all.
   sourceRanges: []
   annotations: {}
-  # Without `auth.enabled`, everybody who reaches these Services may read and delete everything. This confirms it.
+  # Without logins, everybody who reaches these Services may read and delete everything. This confirms it.
   allowWithoutLogin: false
 
 # For the Prometheus Operator.
@@ -134,7 +135,7 @@ serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
-  # With `auth.enabled`, the Secret with `username` and `password` of a user with the role --monitor.
+  # With logins, the Secret with `username` and `password` of a user with the role --monitor.
   existingSecret: ""
 
 zones:

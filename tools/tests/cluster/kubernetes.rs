@@ -23,10 +23,12 @@ use super::workload::{create_topics, start_load};
 const TOPICS: [&str; 1] = ["synced"];
 const POD_DOMAIN: &str = "thalweg-brokers.streams.svc.cluster.local";
 
-/// The defaults, except that a busy machine or a small disk does not take brokers out of service.
+/// The defaults without logins. A busy machine or a small disk does not take brokers out of
+/// service.
 fn plain(replicas: usize) -> Value {
     json!({
         "replicas": replicas,
+        "auth": { "enabled": false },
         "settings": { "quarantine_ms": 0, "storage": { "free_bytes_min": "1MiB" } },
     })
 }
@@ -220,7 +222,7 @@ fn rollback_needs_brokers_only_to_drain() {
     isolated(|folder, network| {
         runtime().block_on(async {
             let mut with_logins = plain(2);
-            with_logins["auth"] = json!({ "enabled": true });
+            with_logins["auth"] = json!({});
             let mut kubernetes = Kubernetes::new(folder, network, &with_logins);
 
             say("no broker runs, and none leaves");

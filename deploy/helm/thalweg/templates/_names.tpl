@@ -53,7 +53,7 @@ headless Service, any three new pods could form a second cluster while the old p
 
 {{/* The job's context that fits this revision's brokers. */}}
 {{- define "thalweg.drainContext" -}}
-{{ .Values.auth.enabled | ternary "admin" "anonymous" }}
+{{ if include "thalweg.hasLogins" . }}admin{{ else }}anonymous{{ end }}
 {{- end -}}
 
 {{- define "thalweg.clusterSecretName" -}}

@@ -38,7 +38,7 @@ thalweg/contexts: |
   current = "cluster"
   [contexts.cluster]
   {{- include "thalweg.contextAddress" . | nindent 2 }}
-  {{- if .Values.auth.enabled }}
+  {{- if include "thalweg.hasLogins" . }}
   {{- include "thalweg.contextLogin" . | nindent 2 }}
   {{- end }}
 {{- end -}}
@@ -74,7 +74,7 @@ password_file = "/etc/thalweg/admin.password"
 - secret:
     {{- include "thalweg.caCertificate" . | nindent 4 }}
 {{- end }}
-{{- if .Values.auth.enabled }}
+{{- if include "thalweg.hasLogins" . }}
 - secret:
     {{- include "thalweg.adminPassword" . | nindent 4 }}
 {{- end }}

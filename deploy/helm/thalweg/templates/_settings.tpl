@@ -41,9 +41,12 @@
 {{- $_ := set $all "tls.ca_file" "/etc/thalweg/ca.crt" -}}
 {{- end -}}
 {{- end -}}
-{{- if .Values.auth.enabled -}}
+{{- if include "thalweg.hasLogins" . -}}
 {{- $_ := set $all "access.mode" "enforce" -}}
 {{- $_ := set $all "access.admin_password_file" "/etc/thalweg/admin.password" -}}
+{{- else if and (kindIs "bool" .Values.auth.enabled) (not (toJson .Values.extraEnv | contains "THALWEG_ACCESS__MODE")) -}}
+{{- /* Only a decision sets this mode. Without it, brokers neither form an open cluster nor open a cluster that has users. */ -}}
+{{- $_ := set $all "access.mode" "open" -}}
 {{- end -}}
 {{- with .Values.tiering -}}
 {{- range $name, $value := pick . "url" "endpoint" "region" -}}

@@ -17,7 +17,7 @@
 {{- fail "settings.tls.mode cannot be mutual: the check before a stop and the drain have no client certificate. Use auth.enabled, and settings.tls.client_ca_file for logins with certificates" -}}
 {{- end -}}
 
-{{- if and (eq (get $settings "access.mode") "enforce") (not .Values.auth.enabled) -}}
+{{- if and (eq (get $settings "access.mode") "enforce") (not (include "thalweg.hasLogins" .)) -}}
 {{- fail "settings.access.mode=enforce needs auth.enabled: the check before a stop and the drain log in as admin" -}}
 {{- end -}}
 
@@ -39,7 +39,7 @@
 {{- if hasPrefix (print (get $settings "tiering.url" | default "none" | trimSuffix "/") "/") (print .url "/") -}}
 {{- fail "backup.url is inside of tiering.url: give the backup a prefix of its own" -}}
 {{- end -}}
-{{- if and $.Values.auth.enabled (not $.Values.tls.existingSecret) (not (has "--without-users" .extraArgs)) -}}
+{{- if and (include "thalweg.hasLogins" $) (not $.Values.tls.existingSecret) (not (has "--without-users" .extraArgs)) -}}
 {{- fail "a backup copies users only over TLS: set tls.existingSecret, or add --without-users to backup.extraArgs" -}}
 {{- end -}}
 {{- end -}}
@@ -57,7 +57,7 @@
 
 {{- with .Values.external -}}
 {{- if .enabled -}}
-{{- if not (or $.Values.auth.enabled .allowWithoutLogin) -}}
+{{- if not (or (include "thalweg.hasLogins" $) .allowWithoutLogin) -}}
 {{- fail "external.enabled would let everybody who reaches the Services read and delete everything: set auth.enabled, or external.allowWithoutLogin" -}}
 {{- end -}}
 {{- if and (eq .type "LoadBalancer") (not .domain) -}}
@@ -73,7 +73,7 @@
 {{- end -}}
 
 {{- with .Values.serviceMonitor -}}
-{{- if and .enabled $.Values.auth.enabled (not .existingSecret) (ne (get $settings "access.open_metrics") "true") -}}
-{{- fail "with auth.enabled, Prometheus needs a login: set serviceMonitor.existingSecret, or settings.access.open_metrics=true" -}}
+{{- if and .enabled (include "thalweg.hasLogins" $) (not .existingSecret) (ne (get $settings "access.open_metrics") "true") -}}
+{{- fail "with logins, Prometheus needs a login: set serviceMonitor.existingSecret, or settings.access.open_metrics=true" -}}
 {{- end -}}
 {{- end -}}

@@ -3,7 +3,7 @@
 {{- if not .Values.clusterSecret.existingSecret }}
 {{- $_ := set $generated (include "thalweg.clusterSecretName" .) "secret" }}
 {{- end }}
-{{- if and .Values.auth.enabled (not .Values.auth.existingSecret) }}
+{{- if and (include "thalweg.hasLogins" .) (not .Values.auth.existingSecret) }}
 {{- $_ := set $generated (include "thalweg.adminSecretName" .) "password" }}
 {{- end }}
 {{- range $name, $key := $generated }}

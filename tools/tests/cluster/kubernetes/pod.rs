@@ -92,6 +92,8 @@ impl Pod {
         command.arg(format!("--setuid={}", ids["runAsUser"]));
         command.arg(format!("--setgid={}", ids["runAsGroup"]));
         command.args(words).env_clear().envs(IMAGE_VARIABLES).envs(self.variables());
+        // The test's folder, which has the claims, may be on a tmpfs.
+        command.env("THALWEG_WITHOUT_VOLUME", "true");
         command
     }
 

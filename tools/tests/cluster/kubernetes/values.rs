@@ -9,6 +9,29 @@ fn args(release: &Release) -> Vec<&str> {
     items(&release.pod_template()["spec"]["containers"][0]["args"]).iter().map(text).collect()
 }
 
+/// The values of a cluster without logins, with one more section.
+fn open(section: &str, values: Value) -> Value {
+    let mut all = json!({ "auth": { "enabled": false } });
+    all[section] = values;
+    all
+}
+
+/// `scripts/helm-check.sh` checks that upgrades keep the mode.
+#[test]
+#[ignore = "needs Helm"]
+fn new_cluster_is_open_only_by_a_decision() {
+    for (values, mode) in [
+        (json!({}), "enforce"),
+        (json!({ "auth": { "enabled": false } }), "open"),
+        (json!({ "settings": { "access": { "mode": "open" } } }), "open"),
+    ] {
+        let release = Release::render(&values);
+        let args = args(&release);
+        assert!(args.contains(&format!("--set=access.mode={mode}").as_str()), "{args:?}");
+        assert_eq!(args.iter().any(|it| it.contains("admin_password")), mode == "enforce");
+    }
+}
+
 #[test]
 #[ignore = "needs Helm"]
 fn values_that_do_not_fit_are_refused() {
@@ -23,8 +46,8 @@ fn values_that_do_not_fit_are_refused() {
         (json!({ "settings": { "node_id": 1 } }), "settings.node_id cannot be changed"),
         (json!({ "settings": { "tls": { "mode": "mutual" } } }), "no client certificate"),
         (json!({ "settings": { "tls.key_password": "x" } }), "set tls.key_password_file"),
-        (json!({ "settings": { "access.mode": "enforce" } }), "needs auth.enabled"),
-        (json!({ "external": { "enabled": true, "domain": "a.example" } }), "allowWithoutLogin"),
+        (open("settings", json!({ "access.mode": "enforce" })), "needs auth.enabled"),
+        (open("external", json!({ "enabled": true, "domain": "a.example" })), "allowWithoutLogin"),
         (external(json!({ "enabled": true })), "needs external.domain"),
         (external(json!({ "firstNodePort": 30_091 })), "firstNodePort"),
         (eleven, "at most 10 brokers"),
@@ -114,9 +137,9 @@ fn args_with_their_files(pod: &Value) -> Vec<&str> {
 #[ignore = "needs Helm"]
 fn brokers_and_backups_get_their_buckets() {
     let bucket = |url: &str| json!({ "url": url, "region": "north", "existingSecret": "keys", "caKey": "ca" });
-    let release = Release::render(
-        &json!({ "tiering": bucket("s3://a/b"), "backup": bucket("s3://a/backup") }),
-    );
+    let mut values = open("tiering", bucket("s3://a/b"));
+    values["backup"] = bucket("s3://a/backup");
+    let release = Release::render(&values);
     let args = args_with_their_files(release.pod_template());
     for setting in ["url=s3://a/b", "region=north", "credentials_file=", "ca_file="] {
         let start = format!("--set=tiering.{setting}");
@@ -136,7 +159,7 @@ fn brokers_and_backups_get_their_buckets() {
 #[ignore = "needs Helm"]
 fn cloud_identity_comes_with_the_service_account() {
     let bucket = |url: &str| json!({ "url": url, "cloudIdentity": true });
-    let values = json!({ "serviceAccountName": "log", "tiering": bucket("gs://a/b"), "backup": bucket("gs://c") });
+    let values = json!({ "serviceAccountName": "log", "tiering": bucket("gs://a/b"), "backup": bucket("gs://c"), "tls": { "existingSecret": "tls" } });
     let release = Release::render(&values);
     let job = &release.only("CronJob")["spec"]["jobTemplate"]["spec"]["template"];
     for (pod, option) in [
@@ -153,8 +176,8 @@ fn cloud_identity_comes_with_the_service_account() {
 #[ignore = "needs Helm"]
 fn copier_gets_its_source_and_is_scraped() {
     let migrate = json!({ "from": "a:1,b:1", "existingSecret": "source", "tokenKey": "token" });
-    let release =
-        Release::render(&json!({ "migrate": migrate, "serviceMonitor": { "enabled": true } }));
+    let monitor = json!({ "enabled": true, "existingSecret": "prometheus" });
+    let release = Release::render(&json!({ "migrate": migrate, "serviceMonitor": monitor }));
     let pod = &release.only("Deployment")["spec"]["template"];
     let args = args_with_their_files(pod);
     let expected = [
@@ -179,7 +202,7 @@ fn copier_gets_its_source_and_is_scraped() {
 #[test]
 #[ignore = "needs Helm"]
 fn selectors_find_the_brokers_and_nothing_else() {
-    let release = Release::render(&json!({ "serviceMonitor": { "enabled": true } }));
+    let release = Release::render(&open("serviceMonitor", json!({ "enabled": true })));
     let broker = release.pod_template();
     let drain = &release.only("Job")["spec"]["template"];
     let mut selectors: Vec<_> = release.all("Service").map(|it| &it["spec"]["selector"]).collect();
@@ -223,6 +246,7 @@ fn ingress_has_a_service_of_ready_brokers() {
 fn old_and_new_external_dns_find_the_name() {
     let release = Release::render(&json!({
         "replicas": 1,
+        "auth": { "enabled": false },
         "external": { "enabled": true, "domain": "kafka.example", "allowWithoutLogin": true },
     }));
     let service = release.all("Service").find(|it| it["spec"]["type"] == "LoadBalancer").unwrap();
