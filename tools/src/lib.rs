@@ -10,6 +10,7 @@
 //! This is a library only so that it compiles beside the broker: Cargo starts a binary when its
 //! dependencies are complete, but a library as soon as their interfaces are known.
 
+mod accept;
 mod access;
 mod backup;
 mod cli;

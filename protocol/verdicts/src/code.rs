@@ -14,12 +14,26 @@ pub enum Certainty {
 /// The effect of a finding on the step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Handling {
-    /// No option accepts the finding.
+    /// The user cannot accept the finding.
     Refuse,
-    /// The step is refused without this option. With the option, the finding is a warning.
+    /// The user cannot accept the finding, but this option leaves its subject out of the step.
+    RefuseUnlessLeftOut(&'static str),
+    /// The step is refused until the user accepts the code. Then the finding is a warning.
+    RefuseUnlessAccepted,
+    /// Like `RefuseUnlessAccepted`, but this option accepts the code, too, together with others.
     RefuseWithout(&'static str),
-    /// The step goes on.
+    /// The loss, if there is one, has happened already, so a refusal would save nothing. The
+    /// finding is reported, and the step goes on.
+    Report,
+    /// The finding is [harmless](Certainty::Harmless), and the step goes on.
     Warn,
+}
+
+impl Handling {
+    /// Whether the finding stops a step for which the user has accepted nothing.
+    pub const fn refuses(self) -> bool {
+        !matches!(self, Self::Report | Self::Warn)
+    }
 }
 
 /// A kind of finding.
@@ -44,8 +58,8 @@ pub struct Code {
     /// Whether the remedy or the hint advises the accepting option, so that a user who has given
     /// the option gets neither.
     pub advises_option: bool,
-    /// The whole message once the user has given the accepting option. It is empty if the sentence
-    /// is true for a step that goes on, too.
+    /// The whole message once the user has accepted the code. It is empty if the sentence is true
+    /// for a step that goes on, too.
     pub accepted: &'static str,
 }
 
@@ -53,6 +67,18 @@ impl Code {
     /// The code as a message shows it, between the sentence and the remedy.
     pub fn label(&self) -> String {
         format!(" [{}]", self.name)
+    }
+
+    /// Whether `--accept` takes this code.
+    pub const fn is_acceptable(&self) -> bool {
+        matches!(self.handling, Handling::RefuseUnlessAccepted | Handling::RefuseWithout(_))
+    }
+
+    /// Whether the user has accepted this code. `given` has the names of the accepted codes, and
+    /// the options that accept several, such as `--force`.
+    pub fn is_accepted(&self, given: &[&str]) -> bool {
+        (self.is_acceptable() && given.contains(&self.name))
+            || matches!(self.handling, Handling::RefuseWithout(option) if given.contains(&option))
     }
 }
 

@@ -38,26 +38,33 @@ impl Finding {
 
     /// The sentence, the code and the remedy for this finding alone.
     pub fn message(&self) -> String {
-        self.message_about(&self.subject.to_string(), &[])
+        self.fill(&self.advising_template(""), &self.subject.to_string())
     }
 
-    /// If the user has given the accepting option, prefers the code's message for that case, and
-    /// leaves out a remedy that advises the option.
-    pub(crate) fn message_about(&self, subjects: &str, given_options: &[&str]) -> String {
-        let Code { sentence, remedy, hint, advises_option, accepted, handling, .. } = *self.code;
-        let is_accepted =
-            matches!(handling, Handling::RefuseWithout(option) if given_options.contains(&option));
+    /// The message in a ruling. A refusal says how to accept it. Once the code is accepted, prefers
+    /// its message for that case, and leaves out a remedy that advises the accepting option.
+    pub(crate) fn message_about(&self, subjects: &str, given: &[&str]) -> String {
+        let Code { name, sentence, advises_option, accepted, handling, .. } = *self.code;
         let label = self.code.label();
-        let template = if is_accepted && !accepted.is_empty() {
-            format!("{accepted}{label}")
-        } else if is_accepted && advises_option {
-            format!("{sentence}{label}")
-        } else if hint.is_empty() {
-            format!("{sentence}{label}{remedy}")
-        } else {
-            format!("{sentence}{label}{remedy}\n  hint: {hint}")
+        let template = match self.code.is_accepted(given) {
+            true if !accepted.is_empty() => format!("{accepted}{label}"),
+            true if advises_option => format!("{sentence}{label}"),
+            false if handling == Handling::RefuseUnlessAccepted => {
+                self.advising_template(&format!(". To go on anyway, add --accept {name}"))
+            }
+            _ => self.advising_template(""),
         };
-        fill(&template, |name| if name == "subjects" { Some(subjects) } else { self.detail(name) })
+        self.fill(&template, subjects)
+    }
+
+    fn advising_template(&self, last_resort: &str) -> String {
+        let Code { sentence, remedy, hint, .. } = *self.code;
+        let line = format!("{sentence}{}{remedy}{last_resort}", self.code.label());
+        if hint.is_empty() { line } else { format!("{line}\n  hint: {hint}") }
+    }
+
+    fn fill(&self, template: &str, subjects: &str) -> String {
+        fill(template, |name| if name == "subjects" { Some(subjects) } else { self.detail(name) })
     }
 
     /// Findings with equal keys differ only in their subjects, and share one message.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::fmt::Display;
 
-use crate::{Certainty, Code, Finding, Handling, Subject, shortened_list};
+use crate::{Certainty, Code, Finding, Subject, shortened_list};
 
 /// All that a step would lose, or cannot prove.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -62,20 +62,16 @@ impl Verdict {
         })
     }
 
-    /// Sorts the findings into refusals and warnings. `given_options` are the accepting options
-    /// that the user has given, such as `--force`.
-    pub fn rule(&self, given_options: &[&str]) -> Ruling {
+    /// Sorts the findings into refusals and warnings. `given` has the names of the codes that the
+    /// user has accepted, and the options that accept several, such as `--force`.
+    pub fn rule(&self, given: &[&str]) -> Ruling {
         let mut ruling = Ruling::default();
         for findings in self.by_message() {
             let first = findings[0];
             let subjects = shortened_list(findings.iter().map(|finding| &finding.subject));
-            let is_refused = match first.code.handling {
-                Handling::Refuse => true,
-                Handling::RefuseWithout(option) => !given_options.contains(&option),
-                Handling::Warn => false,
-            };
+            let is_refused = first.code.handling.refuses() && !first.code.is_accepted(given);
             let messages = if is_refused { &mut ruling.refusals } else { &mut ruling.warnings };
-            messages.push(first.message_about(&subjects, given_options));
+            messages.push(first.message_about(&subjects, given));
             ruling.codes.insert(first.code.name);
         }
         ruling
@@ -120,6 +116,7 @@ impl IntoIterator for Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Handling;
 
     mod sample {
         #![allow(unreachable_pub, reason = "the macro declares the public rows of the table")]
@@ -155,6 +152,36 @@ mod tests {
             verdict.rule(&["--force"]),
             Ruling { refusals: Vec::new(), warnings: messages, ..refused }
         );
+    }
+
+    #[test]
+    fn only_its_own_name_accepts_a_code() {
+        const SKIPS: &Code =
+            &Code { name: "skips", handling: Handling::RefuseUnlessAccepted, ..*sample::LOST };
+        let verdict = Verdict::from_iter([Finding::new(SKIPS, Subject::Everything)]);
+        assert_eq!(
+            verdict.rule(&["--force", "--yes", "lost"]).refusals,
+            ["the step loses everything [skips]; save them. To go on anyway, add --accept skips"]
+        );
+        let Ruling { refusals, warnings, .. } = verdict.rule(&["skips"]);
+        assert_eq!(refusals, [""; 0]);
+        assert_eq!(warnings, ["the step loses everything [skips]; save them"]);
+    }
+
+    #[test]
+    fn handling_decides_whether_a_name_accepts_a_code() {
+        const LEFT_OUT: &Code =
+            &Code { handling: Handling::RefuseUnlessLeftOut("--exclude"), ..*sample::LOST };
+        const FINAL: &Code = &Code { handling: Handling::Refuse, ..*sample::LOST };
+        const PAST: &Code = &Code { handling: Handling::Report, ..*sample::LOST };
+        let goes_on = |code, given: &[&str]| {
+            let verdict = Verdict::from_iter([Finding::new(code, Subject::Everything)]);
+            verdict.rule(given).refusals.is_empty()
+        };
+        assert!(goes_on(sample::LOST, &["lost"]));
+        assert!(!goes_on(LEFT_OUT, &["lost"]));
+        assert!(!goes_on(FINAL, &["lost"]));
+        assert!(goes_on(PAST, &[]));
     }
 
     #[test]

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use thalweg_protocol::{Offset, PartitionIndex};
-use thalweg_verdicts::{Code, Finding, Handling, Subject};
+use thalweg_verdicts::{Code, Finding, Subject};
 
 pub(crate) fn partition_subject(topic: &str, partition: PartitionIndex) -> Subject {
     Subject::Partition { topic: topic.to_owned(), partition: partition.get().unsigned_abs() }
@@ -56,5 +56,5 @@ pub(crate) fn about_records(
 
 /// Whether `verify` fails because of this finding.
 pub(crate) fn is_difference(finding: &Finding) -> bool {
-    finding.code.handling != Handling::Warn
+    finding.code.handling.refuses()
 }

@@ -32,7 +32,8 @@ fn mistakes(codes: &[&Code], command: &Command) -> Vec<String> {
         if !names.insert(code.name) {
             mistakes.push(format!("two codes have the name {}", code.name));
         }
-        if let Handling::RefuseWithout(option) = code.handling
+        if let Handling::RefuseWithout(option) | Handling::RefuseUnlessLeftOut(option) =
+            code.handling
             && !options.iter().any(|known| known == option)
         {
             mistakes.push(format!("{} needs the unknown option {option}", code.name));
@@ -50,7 +51,10 @@ fn row(code: &Code) -> [String; 4] {
     };
     let handling = match code.handling {
         Handling::Refuse => "refuses".to_owned(),
-        Handling::RefuseWithout(option) => format!("needs `{option}`"),
+        Handling::RefuseUnlessLeftOut(option) => format!("refuses; `{option}` leaves it out"),
+        Handling::RefuseUnlessAccepted => "needs `--accept`".to_owned(),
+        Handling::RefuseWithout(option) => format!("needs `--accept` or `{option}`"),
+        Handling::Report => "reports".to_owned(),
         Handling::Warn => "warns".to_owned(),
     };
     [format!("`{}`", code.name), certainty.to_owned(), handling, code.meaning.to_owned()]

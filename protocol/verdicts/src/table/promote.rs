@@ -9,7 +9,7 @@ codes! {
         "the source's end of partition {partition} of topic {topic} is unproven{others}: {cause}",
         "; --accept-unproven promotes without that evidence",
         advises_option: true;
-    LATE_MIRROR = "late-mirror", Lost, RefuseWithout("--exclude"),
+    LATE_MIRROR = "late-mirror", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic} has got its mirror meanwhile",
         "; stop its producers, and repeat the command";
     /// The command also makes the audit of `migrate verify`. A wanted topic without a mirror, or a

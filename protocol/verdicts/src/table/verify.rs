@@ -12,11 +12,10 @@ const OFFSETS_FOLLOW: &str = "; repeat this after `migrate --once`, or while the
     writes offsets after the records, and waits up to a minute for an open transaction";
 
 codes! {
-    NO_MIRROR = "no-mirror", Lost, RefuseWithout("--exclude"),
+    NO_MIRROR = "no-mirror", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic} has no mirror",
-        "; the copier creates it or says why not, and --exclude leaves it out",
-        advises_option: true;
-    NAME_TAKEN = "name-taken", Lost, RefuseWithout("--exclude"),
+        "; the copier creates it or says why not, and --exclude leaves it out";
+    NAME_TAKEN = "name-taken", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic} is not copied: {cause}", "";
     /// The records have expired in the source, or were deleted there. Nothing brings them back.
     SKIPPED_OFFSETS = "skipped-offsets", Lost, Warn,
@@ -38,17 +37,16 @@ codes! {
     /// MirrorMaker appends to the source's topic, so a forgotten producer cannot be found.
     GOING_BACK = "going-back", Unknown, Warn,
         "topic {topic} is going back to the source, so its new records there are not looked at", "";
-    RECORDS_LEFT = "records-left", Lost, RefuseWithout("--exclude"),
+    RECORDS_LEFT = "records-left", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic} is promoted, but the source has records that were not copied: {ranges}",
         "; stop the producer that still writes there, and run `thalweg migrate rescue {topic}`, \
          unless MirrorMaker has brought them from here";
-    RECORDS_OF_DELETED_TOPIC = "records-of-deleted-topic", Lost, RefuseWithout("--exclude"),
+    RECORDS_OF_DELETED_TOPIC = "records-of-deleted-topic", Lost, RefuseUnlessLeftOut("--exclude"),
         "the source has new records in topic {topic}, which was promoted and then deleted here",
-        "; copy it again after `thalweg migrate forget {topic}`, or add --exclude",
-        advises_option: true;
+        "; copy it again after `thalweg migrate forget {topic}`, or add --exclude";
     /// The source's topic is not the topic from which the records were copied. The message goes on
     /// like `other-topic` or `former-mirror` of `migrate rescue`.
-    SOURCE_REPLACED = "source-replaced", Unknown, RefuseWithout("--exclude"),
+    SOURCE_REPLACED = "source-replaced", Unknown, RefuseUnlessLeftOut("--exclude"),
         "topic {topic} is promoted, but {reason}",
         "; check the direction of --from and --broker, and compare the records with \
          `thalweg consume`";
@@ -57,19 +55,17 @@ codes! {
         "the {cluster}'s user {causes}; hidden topics, schemas, groups and queues are neither \
          copied nor compared, so records may be lost or processed twice",
         "; use an admin's {login}";
-    GROUP_UNREAD = "group-unread", Unknown, RefuseWithout("--exclude-group"),
+    GROUP_UNREAD = "group-unread", Unknown, RefuseUnlessLeftOut("--exclude-group"),
         "group {group} is not copied: {cause}", "";
-    GROUP_IN_BOTH = "group-in-both", Lost, RefuseWithout("--exclude-group"),
+    GROUP_IN_BOTH = "group-in-both", Lost, RefuseUnlessLeftOut("--exclude-group"),
         "group {group} has run in both clusters, so it would repeat or skip records: {offsets}",
-        GROUP_REMEDY,
-        advises_option: true;
-    GROUP_WITHOUT_COPY = "group-without-copy", Unknown, RefuseWithout("--exclude-group"),
+        GROUP_REMEDY;
+    GROUP_WITHOUT_COPY = "group-without-copy", Unknown, RefuseUnlessLeftOut("--exclude-group"),
         "group {group} has its own commit here in partition {partition} of topic {topic}, and no \
          copy of the source's offset, which is {offset}, is recorded: either the group began here \
          without that offset, and would repeat or skip records, or its copier lacked the rights to \
          record the copy in topic {state_topic}",
-        GROUP_REMEDY,
-        advises_option: true;
+        GROUP_REMEDY;
     /// A rehearsal after the group's last commit in the source leaves the same offsets as a move.
     /// Only you can tell them apart.
     GROUP_AHEAD = "group-ahead", Unknown, Warn,
@@ -88,7 +84,7 @@ codes! {
         "";
     GROUP_WITHOUT_MIRROR = "group-without-mirror", Lost, Warn,
         "group {group} has offsets in topic {topic}, which has no mirror", "";
-    QUEUE_WITHHELD = "queue-withheld", Unknown, RefuseWithout("--exclude-group"),
+    QUEUE_WITHHELD = "queue-withheld", Unknown, RefuseUnlessLeftOut("--exclude-group"),
         "queue {group} is not compared: the source has not yet checked it against the log of \
          {topic}:{partition}",
         "; try again";
@@ -112,7 +108,7 @@ codes! {
          copy; a redrive here would run those jobs again",
         "";
     /// The source's user needs the right `DescribeConfigs` on the group.
-    QUEUE_SETTINGS_DENIED = "queue-settings-denied", Unknown, RefuseWithout("--exclude-group"),
+    QUEUE_SETTINGS_DENIED = "queue-settings-denied", Unknown, RefuseUnlessLeftOut("--exclude-group"),
         "the settings of queue {group} are not copied, so it may run here without its key order, \
          pause and dead letters: {cause}",
         "";
@@ -126,10 +122,10 @@ codes! {
     /// workers.
     QUEUE_SETTING_KEPT = "queue-setting-kept", Lost, Warn,
         "queue {group}: {setting} is {there} in the source, but stays {here} here", "";
-    QUEUE_SETTING_PENDING = "queue-setting-pending", Lost, RefuseWithout("--exclude-group"),
+    QUEUE_SETTING_PENDING = "queue-setting-pending", Lost, RefuseUnlessLeftOut("--exclude-group"),
         "queue {group}: {setting} is {there} in the source, and {here} in the target",
         "; the copier copies it or says why not";
-    QUEUE_SETTINGS_HIDDEN = "queue-settings-hidden", Unknown, RefuseWithout("--exclude-group"),
+    QUEUE_SETTINGS_HIDDEN = "queue-settings-hidden", Unknown, RefuseUnlessLeftOut("--exclude-group"),
         "the target does not tell the settings of queue {group}: {cause}", "";
     /// The source does not list its ACLs or quotas, usually because its user lacks a right.
     ACLS_UNCOMPARED = "acls-uncompared", Unknown, Warn,
@@ -141,10 +137,10 @@ codes! {
         "the source has {rules}, but the target is open and takes none",
         "; after `thalweg security init`, a run with --once --follow-access adds them";
     /// Add the ACL here. Before the first promotion, `--follow-access` does that.
-    ACL_MISSING = "acl-missing", Lost, RefuseWithout("--skip"),
+    ACL_MISSING = "acl-missing", Lost, RefuseUnlessLeftOut("--skip"),
         "the target lacks the ACL: {acl}", "";
     /// After the first promotion, this counts only for a right that opens a mirror.
-    ACL_REVOKED = "acl-revoked", Lost, RefuseWithout("--skip"),
+    ACL_REVOKED = "acl-revoked", Lost, RefuseUnlessLeftOut("--skip"),
         "the source has revoked an ACL that the target still has: {acl}", "; remove it here, too";
     /// A denial on a promoted topic usually keeps forgotten clients away from the source.
     DENIAL_ONLY_THERE = "denial-only-there", Unknown, Warn,
@@ -154,16 +150,16 @@ codes! {
     ACL_ONLY_HERE = "acl-only-here", Harmless, Warn, "only the target has the {kind}: {acl}", "";
 
     /// The source has deleted the topic, or hides it.
-    TOPIC_GONE = "topic-gone", Unknown, RefuseWithout("--exclude"),
+    TOPIC_GONE = "topic-gone", Unknown, RefuseUnlessLeftOut("--exclude"),
         "topic {topic}: the source no longer lists it", "";
     /// The mirror has the records of an earlier topic. Promote it with `--force`, or delete it.
-    TOPIC_RECREATED = "topic-recreated", Lost, RefuseWithout("--exclude"),
+    TOPIC_RECREATED = "topic-recreated", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic}: the source's topic was deleted and created again", "";
     /// A running copier adds the source's new partitions.
-    PARTITIONS_DIFFER = "partitions-differ", Lost, RefuseWithout("--exclude"),
+    PARTITIONS_DIFFER = "partitions-differ", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic}: the source has {there} partitions, and the mirror {here}", "";
     /// A running copier copies the setting, unless `--config` sets it.
-    SETTING_DIFFERS = "setting-differs", Lost, RefuseWithout("--exclude"),
+    SETTING_DIFFERS = "setting-differs", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic}: {setting} is {there} in the source, and {here} in the mirror", "";
     SETTINGS_NOT_COPIED = "settings-not-copied", Lost, Warn,
         "topic {topic}: these settings are not copied, because they are unknown here or belong to \
@@ -177,25 +173,25 @@ codes! {
     TIERED_ONLY_THERE = "tiered-only-there", Harmless, Warn,
         "topic {topic} is tiered only in the source", "";
     /// The source has lost records that were copied, as in an unclean election.
-    MIRROR_LONGER = "mirror-longer", Lost, RefuseWithout("--exclude"),
+    MIRROR_LONGER = "mirror-longer", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic}, partition {partition}: the source ends at offset {first}, and the mirror \
          at {end}",
         "";
     /// The source has replaced a record that was copied. Delete the mirror to copy it again.
-    RECORD_DIFFERS = "record-differs", Lost, RefuseWithout("--exclude"),
+    RECORD_DIFFERS = "record-differs", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic}, partition {partition}: the records at offset {first} differ", "";
     /// The mirror has a gap, although it is not compacted. Delete the mirror to copy it again.
-    RECORD_MISSING = "record-missing", Lost, RefuseWithout("--exclude"),
+    RECORD_MISSING = "record-missing", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic}, partition {partition}: the mirror lacks the record at offset {first}", "";
     /// A key of a compacted topic has another last value in the mirror. Delete the mirror to copy
     /// it again.
-    KEY_DIFFERS = "key-differs", Lost, RefuseWithout("--exclude"),
+    KEY_DIFFERS = "key-differs", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic}, partition {partition}: {difference}", "";
-    DIVERGED = "diverged", Lost, RefuseWithout("--exclude"),
+    DIVERGED = "diverged", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic}, partition {partition}: from offset {first} on, the source has other \
          records than those that were copied",
         "; run `thalweg migrate rescue {topic}`";
-    DIVERGED_BEFORE_RESCUE = "diverged-before-rescue", Lost, RefuseWithout("--exclude"),
+    DIVERGED_BEFORE_RESCUE = "diverged-before-rescue", Lost, RefuseUnlessLeftOut("--exclude"),
         DIVERGED.sentence, "; a rescue has passed them, so save them with `thalweg consume`";
     /// A promoted topic has deleted its copied records, or they cannot be read.
     COPIES_UNCOMPARED = "copies-uncompared", Unknown, Warn,
@@ -215,11 +211,11 @@ codes! {
         "not compared: the schemas: {cause}", "";
     SCHEMA_IDS_CLASH = "schema-ids-clash", Lost, Warn,
         "copied records with these ids are misread with other schemas here: {ids}", "";
-    GROUP_MISSING = "group-missing", Lost, RefuseWithout("--exclude-group"),
+    GROUP_MISSING = "group-missing", Lost, RefuseUnlessLeftOut("--exclude-group"),
         "group {group} has no offsets in the target", OFFSETS_FOLLOW;
-    GROUP_KIND_DIFFERS = "group-kind-differs", Lost, RefuseWithout("--exclude-group"),
+    GROUP_KIND_DIFFERS = "group-kind-differs", Lost, RefuseUnlessLeftOut("--exclude-group"),
         "group {group} is a queue in only one cluster", "; delete it here to get a new copy";
-    COMMIT_DIFFERS = "commit-differs", Lost, RefuseWithout("--exclude-group"),
+    COMMIT_DIFFERS = "commit-differs", Lost, RefuseUnlessLeftOut("--exclude-group"),
         "group {group}, topic {topic}, partition {partition}: {difference}", OFFSETS_FOLLOW;
     /// Only a group that is idle in both clusters, and lies wholly in the compared topics, can
     /// count as equal.
