@@ -10,6 +10,8 @@ use thalweg_verdicts::Code;
 pub(crate) trait HasCodes {
     /// The codes that the command may find.
     const CODES: &'static [&'static Code];
+    /// The codes of another command that it may find, too.
+    const SHARED_CODES: &'static [&'static Code] = &[];
 }
 
 /// The option `--accept`. A command flattens `Accept<Self>` into its options.
@@ -34,10 +36,16 @@ impl<C: HasCodes> Accept<C> {
     pub(crate) fn codes(&self) -> Vec<&'static str> {
         acceptable::<C>().filter(|name| self.accept.iter().any(|typed| typed == name)).collect()
     }
+
+    /// The same names, and those of the `options` that are set, such as `--force`.
+    pub(crate) fn with_options(&self, options: &[(&'static str, bool)]) -> Vec<&'static str> {
+        let set = options.iter().filter(|(_, is_set)| *is_set).map(|(option, _)| *option);
+        self.codes().into_iter().chain(set).collect()
+    }
 }
 
 fn acceptable<C: HasCodes>() -> impl Iterator<Item = &'static str> {
-    C::CODES.iter().filter(|code| code.is_acceptable()).map(|code| code.name)
+    C::CODES.iter().chain(C::SHARED_CODES).filter(|code| code.is_acceptable()).map(|code| code.name)
 }
 
 #[cfg(test)]

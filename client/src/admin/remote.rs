@@ -160,6 +160,7 @@ pub struct AttachRemote {
     ignore_catalog: bool,
     discard_local: bool,
     accept_unread: bool,
+    accepted: &'static [&'static str],
 }
 
 impl AttachRemote {
@@ -195,6 +196,13 @@ impl AttachRemote {
     /// Brokers of release 0.4.0 ignore this option, and accept that with [`Self::discard_local`].
     pub const fn accept_unread(mut self, accept_unread: bool) -> Self {
         self.accept_unread = accept_unread;
+        self
+    }
+
+    /// The codes of the findings that do not refuse the attach, such as `["abandoned"]`. A refusal
+    /// shows its codes in brackets. Brokers of release 0.6.0 ignore this option.
+    pub const fn accept(mut self, codes: &'static [&'static str]) -> Self {
+        self.accepted = codes;
         self
     }
 }
@@ -422,10 +430,12 @@ impl Admin {
 
     async fn attach(
         &self,
-        AttachRemote { take_over, ignore_catalog, discard_local, accept_unread }: AttachRemote,
+        how: AttachRemote,
         catalog: Option<&str>,
         validate_only: bool,
     ) -> Result<RemoteAttachment, AdminError> {
+        let AttachRemote { take_over, ignore_catalog, discard_local, accept_unread, accepted } =
+            how;
         let catalog = catalog.map(str::to_owned);
         let request = AttachRemoteRequest {
             take_over,
@@ -434,6 +444,7 @@ impl Admin {
             validate_only,
             catalog,
             accept_unread,
+            accepted: accepted.iter().map(|&code| code.to_owned()).collect(),
         };
         let mut repeats = 0;
         loop {

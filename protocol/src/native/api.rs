@@ -187,7 +187,7 @@ apis! {
     /// Checks the objects of a partition in the store.
     VerifyRemote(VerifyRemoteRequest) = 92, "verify_remote", 0..=0;
     /// Attaches the store after a loss of metadata.
-    AttachRemote(AttachRemoteRequest) = 93, "attach_remote", 0..=2;
+    AttachRemote(AttachRemoteRequest) = 93, "attach_remote", 0..=3;
     /// Reads and verifies the catalogs in the store.
     ListCatalogs(ListCatalogsRequest) = 94, "list_catalogs", 0..=0;
     /// Deletes a topic, and tells until when that can be undone.

@@ -25,6 +25,9 @@ message! {
         /// Whether the disks may lose records whose objects were not read in time. Brokers without
         /// this version accept that with `discard_local`.
         pub accept_unread: bool where version >= 2,
+        /// The codes of the findings that do not refuse the request, such as `abandoned`. Unknown
+        /// codes accept nothing.
+        pub accepted: Vec<String> where version >= 3,
     }
 
     /// The effect of the request. Partitions get their leaders after the response.

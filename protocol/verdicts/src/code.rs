@@ -22,8 +22,10 @@ pub enum Handling {
     RefuseUnlessAccepted,
     /// Like `RefuseUnlessAccepted`, but this option accepts the code, too, together with others.
     RefuseWithout(&'static str),
-    /// The loss, if there is one, has happened already, so a refusal would save nothing. The
-    /// finding is reported, and the step goes on.
+    /// The finding arises only because this option asks for the loss, and the step goes on.
+    ChosenBy(&'static str),
+    /// A refusal would save no record, usually because the loss has happened already. The finding
+    /// is reported, and the step goes on.
     Report,
     /// The finding is [harmless](Certainty::Harmless), and the step goes on.
     Warn,
@@ -32,7 +34,7 @@ pub enum Handling {
 impl Handling {
     /// Whether the finding stops a step for which the user has accepted nothing.
     pub const fn refuses(self) -> bool {
-        !matches!(self, Self::Report | Self::Warn)
+        !matches!(self, Self::ChosenBy(_) | Self::Report | Self::Warn)
     }
 }
 

@@ -14,9 +14,9 @@
 //! - A record that the step loses, skips or repeats lies in the [`Subject`] of a finding. Whatever
 //!   no finding names is proven to be safe.
 //! - A check that failed or ran out of time is a finding, too; see [`Verdict::checked`].
-//! - A new code refuses the step until its option is given. Only released warnings,
-//!   [harmless](Certainty::Harmless) findings and checks after the step merely warn; a test in
-//!   `table/commands.rs` holds that.
+//! - A loss that the user can still prevent refuses the step until its code is accepted. Other
+//!   losses are [reported](Handling::Report). Only [harmless](Certainty::Harmless) findings merely
+//!   warn; a test in `table/commands.rs` holds that.
 //! - Each message shows the name of its code, under which the manual lists it.
 //!
 //! Depends on no other package, and does no I/O.

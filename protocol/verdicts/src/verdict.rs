@@ -77,6 +77,12 @@ impl Verdict {
         ruling
     }
 
+    /// The ruling where nothing is left to refuse, as after the step: all codes count as accepted.
+    pub fn report(&self) -> Ruling {
+        let names: BTreeSet<_> = self.findings.iter().map(|finding| finding.code.name).collect();
+        self.rule(&Vec::from_iter(names))
+    }
+
     /// Groups the findings that share a message. No group is empty.
     fn by_message(&self) -> Vec<Vec<&Finding>> {
         let mut groups: Vec<Vec<&Finding>> = Vec::new();

@@ -12,7 +12,7 @@ use futures_util::future::LocalBoxFuture;
 use thalweg_client::Admin;
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::migration::{FindingKind, MigrationStatus};
-use thalweg_operations::{Failure, values};
+use thalweg_operations::{Failure, FailureKind, values};
 use thalweg_safeguards::MutexExt;
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::task::JoinSet;
@@ -28,7 +28,7 @@ use crate::records::copy_records;
 use crate::retry::with_retries;
 use crate::rounds::{
     Demand, GroupCopy, Occasion, Reporter, TopicRound, adds_access, compare_unverified, copy_rules,
-    follow_leaders, read_rules, repeat_audits, revoke_rights,
+    follow_leaders, read_rules, repeat_audits, revoke_rights, rule_on_access,
 };
 use crate::rules::Rules;
 use crate::source::Source;
@@ -286,10 +286,17 @@ impl Copier {
 
 const ACCESS_ENDED: &str = "ACLs and quotas no longer follow the source, because a topic is promoted; only revoked rights to mirrors are still removed";
 
-/// Stores the options of a continuous copier for other commands, and copies ACLs and quotas.
+/// Makes the checks that precede any copy. Then stores the options of a continuous copier for other
+/// commands, and copies ACLs and quotas.
 async fn prepare(context: &Context, inventory: &mut Inventory) -> Result<(), Failure> {
     let Context { admin, source, options, notes, .. } = context;
     inventory.check_schemas(&options.scope)?;
+    let ruling = rule_on_access(admin, source, inventory, options).await?;
+    if !ruling.refusals.is_empty() {
+        let text = format!("nothing was copied: {}", ruling.refusals.join("\n  "));
+        return Err(Failure::new(FailureKind::Conflict, text).with_codes(ruling.codes));
+    }
+    ruling.warnings.iter().for_each(|warning| notes.warn(warning));
     options.scope.unmatched(&inventory.sources).iter().for_each(|warning| notes.warn(warning));
     if options.is_continuous {
         let changes =

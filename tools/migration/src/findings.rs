@@ -54,7 +54,7 @@ pub(crate) fn about_records(
         .with("end", offsets.end)
 }
 
-/// Whether `verify` fails because of this finding.
+/// Whether the clusters differ in a way that the user cannot accept.
 pub(crate) fn is_difference(finding: &Finding) -> bool {
-    finding.code.handling.refuses()
+    finding.code.handling.refuses() && !finding.code.is_acceptable()
 }

@@ -19,6 +19,7 @@ mod audit;
 mod compare;
 mod context;
 mod copier;
+mod exposure;
 mod findings;
 mod inventory;
 mod merge;

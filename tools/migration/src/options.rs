@@ -20,6 +20,24 @@ use thalweg_protocol::native::SCHEMAS_TOPIC;
 /// Topics that begin like this usually belong to the source's own machinery.
 const RESERVED_PREFIXES: [&str; 3] = ["__", "_confluent", "_redpanda"];
 
+/// Reserved names that begin like this are known to have no records of applications.
+const VENDOR_PREFIXES: [&str; 14] = [
+    "__amazon_msk_canary",
+    "__consumer_timestamps",
+    "__CruiseControl",
+    "__KafkaCruiseControl",
+    "__redpanda",
+    "__strimzi",
+    "_confluent-command",
+    "_confluent-controlcenter",
+    "_confluent-license",
+    "_confluent-metrics",
+    "_confluent-monitoring",
+    "_confluent-telemetry",
+    "_confluent_balancer",
+    "_redpanda",
+];
+
 /// All characters that the name of a topic may have.
 const NAME_CHARACTERS: &str = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
 
@@ -67,6 +85,10 @@ impl TryFrom<String> for NamePattern {
     fn try_from(text: String) -> Result<Self, String> {
         Self::parse(&text)
     }
+}
+
+pub(crate) fn is_vendor_topic(name: &str) -> bool {
+    VENDOR_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// The effect of the options on a topic. If several choices differ, the greatest variant counts.
@@ -279,6 +301,8 @@ pub struct CopyOptions {
     pub follows_access: bool,
     /// A tiered partition never pauses while fewer bytes wait for their upload.
     pub unsaved_bytes_min: u64,
+    /// The codes that the user has accepted.
+    pub accepted: Vec<&'static str>,
 }
 
 impl Default for CopyOptions {
@@ -288,6 +312,7 @@ impl Default for CopyOptions {
             is_continuous: false,
             follows_access: false,
             unsaved_bytes_min: 256 * 1024 * 1024,
+            accepted: Vec::new(),
         }
     }
 }

@@ -20,7 +20,7 @@ use crate::inventory::{
 use crate::mirrors::partition;
 use crate::options::CopyOptions;
 use crate::plan::is_ancient;
-use crate::rounds::adds_access;
+use crate::rounds::{adds_access, rule_on_access};
 use crate::rules::Rules;
 use crate::settings::TranslatedSettings;
 use crate::source::{FetchPosition, Source, SourceTopic};
@@ -84,9 +84,14 @@ pub fn preview<'a>(
     Box::pin(async move {
         let inventory = Inventory::take(admin, source).await?;
         inventory.check_schemas(&options.scope)?;
-        let warnings = options.scope.unmatched(&inventory.sources);
-        let preview =
-            Preview { source: source.cluster_id().to_owned(), warnings, ..Preview::default() };
+        let access = rule_on_access(admin, source, &inventory, options).await?;
+        let unmatched = options.scope.unmatched(&inventory.sources);
+        let preview = Preview {
+            source: source.cluster_id().to_owned(),
+            warnings: [access.refusals, access.warnings, unmatched].concat(),
+            codes: access.codes.into_iter().map(str::to_owned).collect(),
+            ..Preview::default()
+        };
         let brings_schemas = inventory.brings_schemas(&options.scope);
         let mut planning =
             Planning { admin, source, options, brings_schemas, preview, needed_bytes: 0 };

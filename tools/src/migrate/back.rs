@@ -12,9 +12,11 @@ use thalweg_command::table::Table;
 use thalweg_migration::{NamePattern, Returned, Returning, WantedTopics, WayBack};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
-use thalweg_verdicts::Ruling;
+use thalweg_verdicts::table::way_back;
+use thalweg_verdicts::{Code, Ruling};
 
 use super::options::SourceArgs;
+use crate::accept::{Accept, HasCodes};
 use crate::connect::Connect;
 
 /// The name of this cluster in `config/way-back.properties`.
@@ -80,9 +82,15 @@ struct Clusters {
     #[arg(long)]
     force: bool,
     #[command(flatten)]
+    accept: Accept<Self>,
+    #[command(flatten)]
     connect: Connect,
     #[command(flatten)]
     source: SourceArgs,
+}
+
+impl HasCodes for Clusters {
+    const CODES: &'static [&'static Code] = way_back::ALL;
 }
 
 impl BackArgs {
@@ -98,16 +106,15 @@ impl BackArgs {
             patterns: clusters.patterns.clone(),
             excluded: clusters.excluded.clone(),
         };
-        let mut way_back = WayBack::new(&admin, &source, wanted).await?;
+        let given = clusters.accept.with_options(&[("--force", clusters.force)]);
+        let mut way_back = WayBack::new(&admin, &source, wanted, given).await?;
         let mut output = WarnedOutput { console, codes: BTreeSet::new() };
-        output.warn(way_back.check_lists(clusters.force).await?);
+        output.warn(way_back.check_lists().await?);
         match &self.command {
             BackCommand::Topics(_) => print_topics(&way_back.partitions().await?, output),
-            BackCommand::Starts(_) => print_starts(&mut way_back, clusters.force, output).await,
+            BackCommand::Starts(_) => print_starts(&mut way_back, output).await,
             BackCommand::Check(_) => check(&way_back, output).await,
-            BackCommand::Group { name, .. } => {
-                print_group(&way_back, name, clusters.force, output).await
-            }
+            BackCommand::Group { name, .. } => print_group(&way_back, name, output).await,
         }
     }
 }
@@ -146,11 +153,10 @@ fn print_topics(partitions: &[Returning], mut output: WarnedOutput<'_>) -> Resul
 
 async fn print_starts(
     way_back: &mut WayBack<'_>,
-    is_forced: bool,
     mut output: WarnedOutput<'_>,
 ) -> Result<(), Failure> {
     let partitions = way_back.partitions().await?;
-    output.warn(way_back.check_start(&partitions, is_forced).await?);
+    output.warn(way_back.check_start(&partitions).await?);
     way_back.begin(&partitions).await?;
     let WarnedOutput { console, codes } = output;
     if console.is_json() {
@@ -172,7 +178,9 @@ async fn check(way_back: &WayBack<'_>, mut output: WarnedOutput<'_>) -> Result<(
     if partitions.is_empty() {
         output.console.note(&format!("warning: {NO_TOPIC}"));
     }
-    output.warn(way_back.topic_warnings(&partitions).await?);
+    let ruling = way_back.rule_on_topics(&partitions).await?;
+    let mut refusals = ruling.refusals.clone();
+    output.warn(ruling);
     let mut compared = Vec::new();
     for partition in partitions {
         compared.push(way_back.compare(partition).await?);
@@ -199,17 +207,16 @@ async fn check(way_back: &WayBack<'_>, mut output: WarnedOutput<'_>) -> Result<(
     for warning in compared.iter().flat_map(|returned| &returned.warnings) {
         console.note(&format!("warning: {warning}"));
     }
-    let lack = compared.into_iter().find_map(|returned| returned.lack);
-    lack.map_or(Ok(()), |lack| Err(Failure::failed(lack)))
+    refusals.extend(compared.into_iter().find_map(|returned| returned.lack));
+    if refusals.is_empty() { Ok(()) } else { Err(Failure::failed(refusals.join("\n  "))) }
 }
 
 async fn print_group(
     way_back: &WayBack<'_>,
     name: &str,
-    is_forced: bool,
     mut output: WarnedOutput<'_>,
 ) -> Result<(), Failure> {
-    let (positions, ruling) = way_back.positions(name, is_forced).await?;
+    let (positions, ruling) = way_back.positions(name).await?;
     output.warn(ruling);
     let WarnedOutput { console, codes } = output;
     if console.is_json() {

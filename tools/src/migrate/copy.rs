@@ -17,12 +17,15 @@ use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::migration::{CopyState, MigrationStatus};
 use thalweg_operations::values;
+use thalweg_verdicts::Code;
+use thalweg_verdicts::table::copy;
 use tokio::time::sleep;
 
 use super::metrics::{self, Observed};
 use super::options::{ScopeArgs, SourceArgs, with_copiers};
 use super::progress::{REDRAW, StatusLine};
 use super::status;
+use crate::accept::{Accept, HasCodes};
 use crate::connect::Connect;
 
 /// The interval of the progress in a log or as JSON.
@@ -43,6 +46,8 @@ pub(super) struct CopyArgs {
     /// are copied only before the first mirror
     #[arg(long)]
     follow_access: bool,
+    #[command(flatten)]
+    accept: Accept<Self>,
     /// Fetch at most this much per second, such as 20MiB
     #[arg(long, value_name = "SIZE", value_parser = rate)]
     rate: Option<u64>,
@@ -67,6 +72,10 @@ fn rate(text: &str) -> Result<u64, String> {
     }
 }
 
+impl HasCodes for CopyArgs {
+    const CODES: &'static [&'static Code] = copy::ALL;
+}
+
 impl CopyArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let source = self.source.connect(self.connect.timeout, "").await?;
@@ -83,6 +92,7 @@ impl CopyArgs {
             unsaved_bytes_min: self
                 .unsaved_bytes_min
                 .unwrap_or(CopyOptions::default().unsaved_bytes_min),
+            accepted: self.accept.codes(),
         };
         if self.dry_run {
             return print_preview(

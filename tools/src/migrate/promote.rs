@@ -17,8 +17,11 @@ use thalweg_migration::{
 use thalweg_operations::failure::Failure;
 use thalweg_operations::migration::MirrorStatus;
 use thalweg_operations::values;
+use thalweg_verdicts::Code;
+use thalweg_verdicts::table;
 
 use super::options::{SourceArgs, with_copiers};
+use crate::accept::{Accept, HasCodes};
 use crate::complete;
 use crate::confirm::ask;
 use crate::connect::Connect;
@@ -56,6 +59,8 @@ pub(super) struct PromoteArgs {
     /// copied
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    accept: Accept<Self>,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -72,10 +77,17 @@ pub(super) struct PromoteArgs {
     source: SourceArgs,
 }
 
+impl HasCodes for PromoteArgs {
+    const CODES: &'static [&'static Code] = table::promote::ALL;
+    const SHARED_CODES: &'static [&'static Code] = table::verify::ALL;
+}
+
 impl PromoteArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let options = [("--force", self.force), ("--accept-unproven", self.accept_unproven)];
+        let given = self.accept.with_options(&options);
         let mut source = None;
-        if !self.force {
+        if !table::promote::FAILOVER.is_accepted(&given) {
             let instead = "; if it is lost, fail over with --force";
             source = Some(self.source.connect(self.connect.timeout, instead).await?);
         }
@@ -88,10 +100,10 @@ impl PromoteArgs {
         if mirrors.is_empty() {
             console.note("no mirror is left to promote");
         } else if !self.yes {
-            let risks = promotion_risks(&admin, &mirrors, self.force).await;
+            let risks = promotion_risks(&admin, &mirrors, &given).await?;
             ask(console, &question(&mirrors, &risks))?;
         } else if !console.is_json() {
-            announced = promotion_risks(&admin, &mirrors, self.force).await;
+            announced = promotion_risks(&admin, &mirrors, &given).await?;
             for warning in &announced {
                 console.note(&format!("warning: {warning}"));
             }
@@ -99,17 +111,12 @@ impl PromoteArgs {
         let promoted = if let Some(source) = &source {
             let choice = Choice { excluded_groups: self.excluded_groups, ..Choice::default() };
             let scope = with_copiers(choice, &admin, source).await?;
-            let options = PromoteOptions {
-                scope,
-                wanted,
-                wait: self.wait,
-                accepts_unproven: self.accept_unproven,
-            };
+            let options = PromoteOptions { scope, wanted, wait: self.wait, given };
             promote(&admin, source, &mirrors, &options, &notes).await?
         } else if mirrors.is_empty() {
             Promoted { forced: true, ..Promoted::default() }
         } else {
-            fail_over(&admin, &mirrors).await?
+            fail_over(&admin, &mirrors, &given).await?
         };
         print(&promoted, &announced, console)?;
         promoted.loss.map_or(Ok(()), |loss| Err(Failure::failed(loss)))

@@ -12,8 +12,11 @@ use thalweg_migration::{RescueOptions, Rescued, rescue};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_verdicts::Code;
+use thalweg_verdicts::table;
 
 use super::options::SourceArgs;
+use crate::accept::{Accept, HasCodes};
 use crate::complete;
 use crate::confirm::ask;
 use crate::connect::Connect;
@@ -34,6 +37,8 @@ pub(super) struct RescueArgs {
     /// Go on although records would be processed twice, misread or deleted, or replace newer values
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    accept: Accept<Self>,
     /// Leave out the source's records below this offset for good; repeat it for other partitions
     #[arg(long, value_name = "PARTITION/OFFSET", value_parser = parse_position)]
     skip_to: Vec<(usize, Offset)>,
@@ -44,6 +49,10 @@ pub(super) struct RescueArgs {
     connect: Connect,
     #[command(flatten)]
     source: SourceArgs,
+}
+
+impl HasCodes for RescueArgs {
+    const CODES: &'static [&'static Code] = table::rescue::ALL;
 }
 
 impl RescueArgs {
@@ -57,7 +66,8 @@ impl RescueArgs {
         }
         let source = self.source.connect(self.connect.timeout, "").await?;
         let admin = self.connect.client()?.admin();
-        let options = RescueOptions { is_dry_run: self.dry_run, is_forced: self.force, skips };
+        let given = self.accept.with_options(&[("--force", self.force)]);
+        let options = RescueOptions { is_dry_run: self.dry_run, given, skips };
         let mut shown = 0;
         let mut confirm = |planned: &Rescued| {
             warn(console, planned, 0);

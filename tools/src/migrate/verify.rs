@@ -9,11 +9,14 @@ use thalweg_migration::{Verified, VerifyProgress, verify};
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{self, count};
+use thalweg_verdicts::Code;
+use thalweg_verdicts::table;
 use tokio::time::sleep;
 
 use super::options::{ScopeArgs, SourceArgs, with_copiers};
 use super::progress::{REDRAW, StatusLine};
 use super::status::print_findings;
+use crate::accept::{Accept, HasCodes};
 use crate::connect::Connect;
 
 /// The interval of the progress in a log.
@@ -27,9 +30,15 @@ pub(super) struct MigrateVerifyArgs {
     #[command(flatten)]
     scope: ScopeArgs,
     #[command(flatten)]
+    accept: Accept<Self>,
+    #[command(flatten)]
     connect: Connect,
     #[command(flatten)]
     source: SourceArgs,
+}
+
+impl HasCodes for MigrateVerifyArgs {
+    const CODES: &'static [&'static Code] = table::verify::ALL;
 }
 
 impl MigrateVerifyArgs {
@@ -37,9 +46,10 @@ impl MigrateVerifyArgs {
         let source = self.source.connect(self.connect.timeout, "").await?;
         let admin = self.connect.client()?.admin();
         let scope = with_copiers(self.scope.into_choice(), &admin, &source).await?;
+        let accepted = self.accept.codes();
         let progress = VerifyProgress::default();
         let verified = tokio::select! {
-            verified = verify(&admin, &source, &scope, &progress) => verified?,
+            verified = verify(&admin, &source, &scope, &accepted, &progress) => verified?,
             never = show(&progress, console) => match never {},
         };
         if console.is_json() {
@@ -49,8 +59,9 @@ impl MigrateVerifyArgs {
         } else {
             print_findings(&verified.findings, console)?;
         }
+        let verb = if verified.is_acceptable { "are not proven equal" } else { "differ" };
         verified.difference.map_or(Ok(()), |difference| {
-            Err(Failure::failed(format!("the clusters differ: {difference}")))
+            Err(Failure::failed(format!("the clusters {verb}: {difference}")))
         })
     }
 }

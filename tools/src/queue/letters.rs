@@ -12,8 +12,11 @@ use thalweg_operations::queues::{
 };
 use thalweg_operations::{MemoryBudget, values};
 use thalweg_units::timestamp;
+use thalweg_verdicts::Code;
+use thalweg_verdicts::table::redrive;
 
 use super::target::QueueNameArgs;
+use crate::accept::{Accept, HasCodes};
 
 const TEMPLATE: &str = "{msg} {wide_bar} {percent:>3}%  {eta} left";
 
@@ -48,6 +51,8 @@ pub(crate) struct RedriveArgs {
     /// may then run twice
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    accept: Accept<Self>,
     /// Count the letters and their jobs, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -96,6 +101,10 @@ fn table(letters: &[ListedLetter]) -> Table {
     table
 }
 
+impl HasCodes for RedriveArgs {
+    const CODES: &'static [&'static Code] = redrive::ALL;
+}
+
 impl RedriveArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let client = self.target.connect.client()?;
@@ -114,7 +123,9 @@ impl RedriveArgs {
             bar.set_length(progress.total);
             bar.set_position(progress.done);
         };
-        let request = RedriveRequest { letters: self.letters, all: self.all, force: self.force };
+        let accept = self.accept.codes().into_iter().map(str::to_owned).collect();
+        let request =
+            RedriveRequest { letters: self.letters, all: self.all, force: self.force, accept };
         let budget = MemoryBudget::default();
         bar.set_message("reading letters");
         let mut redrive =

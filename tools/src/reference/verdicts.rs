@@ -32,11 +32,16 @@ fn mistakes(codes: &[&Code], command: &Command) -> Vec<String> {
         if !names.insert(code.name) {
             mistakes.push(format!("two codes have the name {}", code.name));
         }
-        if let Handling::RefuseWithout(option) | Handling::RefuseUnlessLeftOut(option) =
-            code.handling
-            && !options.iter().any(|known| known == option)
-        {
-            mistakes.push(format!("{} needs the unknown option {option}", code.name));
+        let own_option = match code.handling {
+            Handling::RefuseWithout(option)
+            | Handling::RefuseUnlessLeftOut(option)
+            | Handling::ChosenBy(option) => Some(option),
+            _ => None,
+        };
+        for option in own_option.into_iter().chain(code.is_acceptable().then_some("--accept")) {
+            if !options.iter().any(|known| known == option) {
+                mistakes.push(format!("{} needs the unknown option {option}", code.name));
+            }
         }
     }
     mistakes
@@ -54,6 +59,7 @@ fn row(code: &Code) -> [String; 4] {
         Handling::RefuseUnlessLeftOut(option) => format!("refuses; `{option}` leaves it out"),
         Handling::RefuseUnlessAccepted => "needs `--accept`".to_owned(),
         Handling::RefuseWithout(option) => format!("needs `--accept` or `{option}`"),
+        Handling::ChosenBy(option) => format!("reports the effect of `{option}`"),
         Handling::Report => "reports".to_owned(),
         Handling::Warn => "warns".to_owned(),
     };
@@ -90,7 +96,9 @@ fn repeated_name_and_unknown_option_are_found() {
         advises_option: false,
         accepted: "",
     };
-    let with_option = |long: &'static str| Command::new("step").arg(Arg::new(long).long(long));
+    let with_option = |long: &'static str| {
+        Command::new("step").args([long, "accept"].map(|long| Arg::new(long).long(long)))
+    };
     assert_eq!(mistakes(&[&code], &with_option("force")), [""; 0]);
     assert_eq!(mistakes(&[&code, &code], &with_option("force")), ["two codes have the name lost"]);
     assert_eq!(mistakes(&[&code], &with_option("yes")), ["lost needs the unknown option --force"]);

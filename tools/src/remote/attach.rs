@@ -8,7 +8,10 @@ use thalweg_command::console::Console;
 use thalweg_command::stderr::note;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::{self, AttachOptions, Attachment};
+use thalweg_verdicts::Code;
+use thalweg_verdicts::table;
 
+use crate::accept::{Accept, HasCodes};
 use crate::confirm::ask;
 use crate::connect::Connect;
 
@@ -35,6 +38,8 @@ pub(crate) struct AttachArgs {
     /// its last good copy on the disks (default: first read all such objects)
     #[arg(long)]
     accept_unread: bool,
+    #[command(flatten)]
+    accept: Accept<Self>,
     /// Continue from this catalog of `thalweg remote catalogs` (default: the newest)
     #[arg(long, value_name = "NAME", conflicts_with = "ignore_catalog")]
     catalog: Option<String>,
@@ -48,6 +53,10 @@ pub(crate) struct AttachArgs {
     connect: Connect,
 }
 
+impl HasCodes for AttachArgs {
+    const CODES: &'static [&'static Code] = table::attach::ALL;
+}
+
 impl AttachArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let Self { dry_run, yes, connect, .. } = self;
@@ -58,6 +67,8 @@ impl AttachArgs {
             ignore_catalog: self.ignore_catalog,
             discard_local: self.discard_local,
             accept_unread: self.accept_unread,
+            // The client's options are `Copy`, so they keep the codes for the life of the process.
+            accepted: self.accept.codes().leak(),
             dry_run,
         };
         let mut shown = Vec::new();

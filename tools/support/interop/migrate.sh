@@ -86,6 +86,13 @@ check_access() {
     echo "  a wrong password is refused; the ACLs and the quota are copied"
 }
 
+# The secured target only reports denials, so its copiers must accept that.
+with_addresses() {
+    local consent=
+    if is_secured; then consent=' --accept target-open'; fi
+    sed -E "s/kafka-1:9092/$kafka_address/g; s/thalweg-1:9092/$thalweg_address/g; s/thalweg migrate( --once)?$/&$consent/"
+}
+
 start_copier() {
     (become_step 3) >>"$logs/copier-$release.txt" 2>&1 &
     copier=$!

@@ -2,8 +2,8 @@
 //!
 //! It has the format of a snapshot, with only the cluster's id, topics, deleted topic ids,
 //! [heads](thalweg_storage::Head), the defaults that decide how long records are kept, and its own
-//! name. It has no brokers, users or ACLs. An object is *saved* once a written catalog lists it, so
-//! within a catalog all objects count as saved.
+//! name. It has no brokers, users or ACLs, and only tells whether the cluster has any. An object is
+//! *saved* once a written catalog lists it, so within a catalog all objects count as saved.
 
 use std::sync::Arc;
 
@@ -19,10 +19,13 @@ use thalweg_storage::Head;
 use super::cluster_settings::{ClusterSettings, SettingEdit};
 use super::entry_id::EntryId;
 use super::image::{Configs, Image, Topic};
-use super::record::WITNESSES_SINCE;
+use super::record::{SAFE_DEFAULTS_SINCE, WITNESSES_SINCE};
 use super::tiering::{CatalogName, KnownCatalog, StoreClaim, Tiering};
 use crate::log::stored::{decode_snapshot, encode_snapshot};
 use crate::log::stored_error::StoredError;
+
+/// The setting that a catalog has if its cluster has users, ACLs or quotas.
+const PROTECTED: &str = "protected";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Catalog {
@@ -54,7 +57,7 @@ impl Catalog {
             metadata_version: image.metadata_version,
             topics: image.topics.clone(),
             deleted: Arc::clone(&image.deleted),
-            settings: Arc::new(retention_defaults(image)),
+            settings: Arc::new(catalog_settings(image)),
             tiering,
             ..Image::default()
         };
@@ -108,6 +111,11 @@ impl Catalog {
     /// The defaults of its cluster for retention. A catalog of 0.3.0 lacks them.
     fn defaults(&self) -> Option<TopicOverrides> {
         Some(self.image.settings().defaults(BrokerId::NONE).topics).filter(|it| !it.is_empty())
+    }
+
+    /// Whether its cluster had users, ACLs or quotas. No catalog tells before metadata version 9.
+    pub fn is_protected(&self) -> bool {
+        self.image.settings().get(BrokerId::NONE, PROTECTED).is_some()
     }
 
     /// Whether it tells how long a topic that sets nothing keeps its records.
@@ -189,7 +197,7 @@ impl Catalog {
             image.tiering.heads().map(|(topic_partition, head)| (topic_partition, saved(head)));
         image.tiering.claim().written == Some(self.label)
             && self.image.deleted == image.deleted
-            && *self.image.settings == retention_defaults(image)
+            && *self.image.settings == catalog_settings(image)
             && changed.all(|topic| topic.old.zip(topic.new).is_some_and(is_same))
             && self.image.tiering.heads().eq(heads)
     }
@@ -206,12 +214,16 @@ fn topic_defaults(image: &Image) -> TopicOverrides {
 }
 
 /// The defaults for retention that are in force, from the cluster and from the brokers' files, as
-/// settings of the cluster.
-fn retention_defaults(image: &Image) -> ClusterSettings {
+/// settings of the cluster; and [`PROTECTED`].
+fn catalog_settings(image: &Image) -> ClusterSettings {
     let topics = TopicOverrides::stored(retention_of(&topic_defaults(image)));
     let mut settings = ClusterSettings::default();
     for (name, value) in (Defaults { auto_create_topics: None, topics }).entries() {
         settings.apply(&SettingEdit { broker: BrokerId::NONE, name, value: Some(value) });
+    }
+    if image.metadata_version >= SAFE_DEFAULTS_SINCE && !image.access().is_empty() {
+        let value = Some(true.to_string());
+        settings.apply(&SettingEdit { broker: BrokerId::NONE, name: PROTECTED.to_owned(), value });
     }
     settings
 }

@@ -106,6 +106,7 @@ fn remote() -> Vec<RightsRow> {
             ignore_catalog: false,
             discard_local: false,
             accept_unread: false,
+            accepted: Vec::new(),
             validate_only: true,
         })
         .refusal(Refusal::Always),

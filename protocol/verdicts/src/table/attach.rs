@@ -76,6 +76,13 @@ codes! {
          cluster another prefix, or accept that with --discard-local",
         advises_option: true;
 
+    /// A store has no users or ACLs. Its catalog tells whether the cluster had any, from metadata
+    /// version 9 on.
+    TARGET_OPEN = "target-open", Unknown, RefuseUnlessAccepted,
+        "the cluster of the catalog protects its topics with logins, but this cluster is open, so \
+         anybody who reaches it could read them",
+        "; secure this cluster first, with `thalweg security init`";
+
     /// The store is an older copy, or another store. The disks may no longer have the records that
     /// only the later catalog lists.
     OUTDATED_CATALOG = "outdated-catalog", Unknown, Refuse,
@@ -99,7 +106,7 @@ codes! {
 
     /// A broker compares only its own replicas with the store, so it cannot rule out a `conflict`
     /// on other brokers.
-    UNCOMPARED = "uncompared", Unknown, Warn,
+    UNCOMPARED = "uncompared", Unknown, RefuseWithout(DISCARD_LOCAL),
         "{subjects} could not be checked for records that differ from the store's but would stay, \
          because the answering broker has no in-sync replica",
         ". If a drill or an older copy of a disk has written to them, attach a new cluster instead";
@@ -110,49 +117,50 @@ codes! {
          and a take-over uploads them: in {subjects}",
         ". If a drill has written them, attach a new cluster instead";
 
-    KEPT_ELSEWHERE = "kept-elsewhere", Unknown, Warn,
+    KEPT_ELSEWHERE = "kept-elsewhere", Harmless, Warn,
         "{subjects} could not be checked on other brokers for records beyond the catalog's end, \
          which would stay",
         ". Only if a drill has written to this cluster, attach a new cluster instead";
 
     /// The catalog lists objects that the store lacks. Only reads of their offsets fail.
-    MISSING = "missing", Lost, Warn,
+    MISSING = "missing", Lost, Report,
         "the store lacks the objects of {subjects}",
         "; put them back from a copy of the store";
 
     /// The store has objects that the continued catalog does not list. They were uploaded after
-    /// that catalog, or belong to another history.
-    ABANDONED = "abandoned", Lost, Warn,
+    /// that catalog, or belong to another history. Without `--take-over`, nothing is deleted.
+    ABANDONED = "abandoned", Lost, RefuseUnlessAccepted,
         "the take-over does not continue the objects of {subjects}, and deletes them after the \
          hold",
-        "";
+        ". To keep their records, continue from the catalog that lists them, or copy the store \
+         first";
 
     /// The attach could not find or name all holes in the store. It deletes no last copy because
     /// of that.
-    UNLISTED = "unlisted", Unknown, Warn,
+    UNLISTED = "unlisted", Unknown, Report,
         "the expired and missing records of {subjects} are not all named, because {cause}",
         "; allow a longer --timeout, or run `thalweg remote verify` afterwards";
 
     /// A consumer that keeps its own position is not moved back. `Admin::attach_remote` moves no
     /// group either. Move them to the first replaced offset.
-    SKIPPING_CONSUMERS = "skipping-consumers", Unknown, Warn,
+    SKIPPING_CONSUMERS = "skipping-consumers", Unknown, RefuseWithout(DISCARD_LOCAL),
         "consumers that have read replaced records skip the new records at those offsets, unless \
          they are moved back",
         ". `thalweg remote attach` does that only for the committed offsets of groups and queues";
 
-    ACTIVE_GROUP = "active-group", Unknown, Warn,
+    ACTIVE_GROUP = "active-group", Unknown, RefuseUnlessAccepted,
         "group {subjects} is not moved back: it has active members", RESET;
 
     /// Moving the group to an estimate could repeat valid records.
-    ESTIMATED_START = "estimated-start", Unknown, Warn,
+    ESTIMATED_START = "estimated-start", Unknown, RefuseUnlessAccepted,
         "group {subjects} is not moved back: the first replaced offset is only an estimate, and \
          may be too low",
         RESET;
 
-    FAILED_MOVE = "failed-move", Unknown, Warn,
+    FAILED_MOVE = "failed-move", Unknown, RefuseUnlessAccepted,
         "group {subjects} is not moved back: {cause}", RESET;
 
-    UNCHECKED_GROUPS = "unchecked-groups", Unknown, Warn,
+    UNCHECKED_GROUPS = "unchecked-groups", Unknown, RefuseUnlessAccepted,
         "not all groups could be checked: {cause}", RESET;
 
     SCHEMA_CONFLICT = "schema-conflict", Lost, Refuse,
@@ -162,25 +170,25 @@ codes! {
 
     /// A store of release 0.3.0 has no schemas, so their ids cannot be compared. Restore or import
     /// the original schemas before you register any other schema.
-    OTHER_SCHEMAS = "other-schemas", Unknown, Warn,
+    OTHER_SCHEMAS = "other-schemas", Unknown, RefuseUnlessAccepted,
         "the cluster of the catalog had schemas, but the store has none. Its records are decoded \
          with this cluster's schemas of the same ids, which is wrong unless you have imported them \
          from that cluster",
         "";
 
-    NO_SCHEMAS = "no-schemas", Unknown, Warn,
+    NO_SCHEMAS = "no-schemas", Harmless, Warn,
         "neither the store nor this cluster has schemas",
         ". If the records of these topics have schemas, restore or import them, or they cannot be \
          decoded";
 
     /// The newest copy of the schemas is damaged or missing. The attach uses an older copy.
-    DAMAGED_SCHEMAS = "damaged-schemas", Unknown, Warn,
+    DAMAGED_SCHEMAS = "damaged-schemas", Unknown, Report,
         "/{subjects} cannot be used, so the newest schemas may be missing: {cause}", "";
 
-    UNRESTORED_SCHEMAS = "unrestored-schemas", Unknown, Warn,
+    UNRESTORED_SCHEMAS = "unrestored-schemas", Unknown, RefuseUnlessAccepted,
         "the schemas in the store are not restored, because _schemas is a mirror or belongs to \
          another registry",
-        "";
+        "; unless that registry has the same ids, attach a cluster without _schemas";
 
     /// A catalog of release 0.3.0 does not list the transactions within which its objects end. The
     /// search for them has not finished.
@@ -190,7 +198,7 @@ codes! {
 
     /// The search for unfinished transactions in a store of release 0.3.0 has failed. A backup or
     /// standby may take a finished transaction for open.
-    UNREAD_TRANSACTIONS = "unread-transactions", Unknown, Warn,
+    UNREAD_TRANSACTIONS = "unread-transactions", Unknown, RefuseUnlessAccepted,
         "the last objects of {subjects} cannot be read, so the outcomes of their last transactions \
          are unknown to later backups and standbys",
         "; make the objects readable first";
@@ -199,7 +207,7 @@ codes! {
     OPEN_TRANSACTIONS = "open-transactions", Lost, Refuse,
         "the store's objects end within transactions", UPGRADE;
 
-    POSSIBLE_TRANSACTIONS = "possible-transactions", Unknown, Warn,
+    POSSIBLE_TRANSACTIONS = "possible-transactions", Unknown, RefuseUnlessAccepted,
         "the objects may end within transactions", UPGRADE;
 
     /// A topic gets a setting from the catalog. A changed `cleanup.policy` does not undo the

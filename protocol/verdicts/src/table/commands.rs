@@ -1,6 +1,6 @@
 //! The commands that have verdicts.
 
-use super::{attach, backup, merge, promote, redrive, rescue, verify, way_back};
+use super::{attach, backup, copy, merge, promote, redrive, rescue, verify, way_back};
 use crate::Code;
 
 /// The codes of one command.
@@ -16,6 +16,7 @@ pub const COMMANDS: &[CommandCodes] = &[
     CommandCodes { name: "backup create", codes: backup::ALL },
     CommandCodes { name: "queue redrive", codes: redrive::ALL },
     CommandCodes { name: "trash restore", codes: merge::ALL },
+    CommandCodes { name: "migrate", codes: copy::ALL },
     CommandCodes { name: "migrate verify", codes: verify::ALL },
     CommandCodes { name: "migrate promote", codes: promote::ALL },
     CommandCodes { name: "migrate rescue", codes: rescue::ALL },
@@ -26,18 +27,6 @@ pub const COMMANDS: &[CommandCodes] = &[
 mod tests {
     use super::*;
     use crate::{Certainty, Handling};
-
-    /// These checks follow the step, so they have nothing left to refuse.
-    const AFTER_THE_STEP: &[&Code] = &[
-        promote::GROWTH_UNCHECKED,
-        promote::STATUS_OUTDATED,
-        promote::LETTERS_UNCHECKED,
-        promote::REGISTRY_FAULT,
-        promote::FINDINGS_UNREAD,
-        rescue::MIXED_MEANWHILE,
-        rescue::ENCODINGS_UNCOMPARED,
-        rescue::STATUS_OUTDATED,
-    ];
 
     #[test]
     fn code_that_advises_its_option_declares_that() {
@@ -51,16 +40,15 @@ mod tests {
     }
 
     #[test]
-    fn only_released_warnings_may_warn_of_a_loss() {
-        let released: Vec<_> = include_str!("released_warnings.txt").lines().collect();
+    fn exactly_the_harmless_codes_warn() {
+        let mut wrong = Vec::new();
         for CommandCodes { name, codes } in COMMANDS {
-            for code in codes.iter().filter(|code| code.handling == Handling::Warn) {
-                let line = format!("{name}: {}", code.name);
-                let may_warn = code.certainty == Certainty::Harmless
-                    || AFTER_THE_STEP.contains(code)
-                    || released.contains(&line.as_str());
-                assert!(may_warn, "{line} is new, so it must refuse its step");
+            for code in *codes {
+                if (code.handling == Handling::Warn) != (code.certainty == Certainty::Harmless) {
+                    wrong.push(format!("{name}: {}", code.name));
+                }
             }
         }
+        assert_eq!(wrong, [""; 0], "refuse a loss that the user can prevent, and report others");
     }
 }

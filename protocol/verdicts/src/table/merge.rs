@@ -39,7 +39,7 @@ codes! {
     /// The group has not finished the deleted topic, so it continues there, and gets the records of
     /// the newer topic again. A queue repeats only the jobs that its workers still have, unless a
     /// partition of the deleted topic has more than about 20,000 unfinished jobs.
-    REPEATS = "repeats", Lost, RefuseWithout(MERGE),
+    REPEATS = "repeats", Lost, ChosenBy(MERGE),
         "{reader} repeats {repeated}, and skips none", "";
 
     STARTS_OVER = "starts-over", Harmless, Warn,

@@ -1,12 +1,10 @@
 //! The table of all codes, with a file for each command. `docs/reference/verdicts.md` is generated
 //! from it, and `tidy` demands a test for each code.
-//!
-//! A released code keeps its option. A released warning becomes a refusal only if the step may
-//! destroy the last copy of a record.
 
 pub mod attach;
 pub mod backup;
 mod commands;
+pub mod copy;
 pub mod merge;
 pub mod promote;
 pub mod redrive;

@@ -16,22 +16,28 @@ codes! {
     /// group that differs, prevents the promotion. Records that are left in the source of a wanted
     /// topic end it with exit code 1. Any other difference is this warning, and has its own entry
     /// under `migrate verify`.
-    OTHER_DIFFERENCE = "other-difference", Lost, Warn,
+    OTHER_DIFFERENCE = "other-difference", Lost, Report,
         "this difference does not prevent the promotion: {difference}", "";
-    GROUPS_SKIPPED = "groups-skipped", Lost, Warn,
-        "no group is copied, because the copiers skip groups", "";
-    GROUP_PARTLY_COPIED = "group-partly-copied", Lost, Warn,
-        "group {group} does not get its offsets in topic {topic}, which has no running mirror", "";
+    GROUPS_SKIPPED = "groups-skipped", Lost, RefuseUnlessAccepted,
+        "no group is copied, because the copiers skip groups, so consumers may skip or repeat \
+         records",
+        "; restart the copiers without --skip groups";
+    /// The group reads a topic of this promotion, so it moves now, and leaves its unread records in
+    /// the other topic behind.
+    GROUP_PARTLY_COPIED = "group-partly-copied", Lost, RefuseUnlessAccepted,
+        "group {group} does not get its offsets in topic {topic}, which has no running mirror",
+        "; copy that topic, too, or name the group with --exclude-group";
     /// The group still runs in the source, in a topic that stays a mirror.
-    GROUP_OUTRUNS_MIRROR = "group-outruns-mirror", Lost, Warn,
+    GROUP_OUTRUNS_MIRROR = "group-outruns-mirror", Harmless, Warn,
         "group {group} does not get its last offsets, because the mirror of topic {topic} has not \
          caught up",
         "";
     /// The source tells only the queue's start offsets, as Kafka does.
-    JOBS_REPEATED = "jobs-repeated", Lost, Warn,
+    JOBS_REPEATED = "jobs-repeated", Lost, Report,
         "queue {group} delivers the records again that were acknowledged above its start offsets",
         "";
-    /// A failover does not ask the source, so only the copier's last report tells the loss.
+    /// A failover does not ask the source, so only the copier's last report tells the loss. Like
+    /// `--force`, `--accept failover` chooses a failover.
     FAILOVER = "failover", Unknown, RefuseWithout("--force"),
         "a failover loses the records that are not copied, and aborts open transactions; {lag}", "";
     /// The report may advise deleting the mirror, which may now be the only copy.
@@ -44,16 +50,16 @@ codes! {
         "topic {topic} is unverified, so it may have keys that its source has deleted", "";
     /// A failover repeats the findings of the copier's last audit. Each finding has its own entry
     /// under `migrate verify`.
-    STORED_FINDING = "stored-finding", Unknown, Warn,
+    STORED_FINDING = "stored-finding", Unknown, Report,
         "the status of the migration says: {finding}", "";
     /// A failover could not read the findings of the copier's last audit. Run `migrate status`.
-    FINDINGS_UNREAD = "findings-unread", Unknown, Warn,
+    FINDINGS_UNREAD = "findings-unread", Unknown, Report,
         "the findings of the copier's last audit cannot be read: {cause}", "";
     /// The source did not prove its ends once more after the promotion. Run `migrate verify`.
-    GROWTH_UNCHECKED = "growth-unchecked", Unknown, Warn,
+    GROWTH_UNCHECKED = "growth-unchecked", Unknown, Report,
         "{subjects} may have grown in the source: {cause}", "";
     /// The audit after the promotion has failed. Run `migrate verify`.
-    STATUS_OUTDATED = "status-outdated", Unknown, Warn,
+    STATUS_OUTDATED = "status-outdated", Unknown, Report,
         "`thalweg migrate status` may be outdated: {cause}", "";
     /// This control record, the seal, takes one offset. Only partitions that had idempotent or
     /// transactional producers get a seal. The other tested clients skip it.
@@ -78,7 +84,7 @@ codes! {
          schema.registry=false`";
     /// The built-in registry has found a fault in the copied schemas, or could not be asked.
     /// `thalweg schema list` shows the faults.
-    REGISTRY_FAULT = "registry-fault", Unknown, Warn,
+    REGISTRY_FAULT = "registry-fault", Unknown, Report,
         "the copied schemas may have a fault: {fault}", "";
     /// A queue cannot write dead letters to a mirror.
     LETTERS_READ_ONLY = "letters-read-only", Harmless, Warn,
@@ -86,7 +92,7 @@ codes! {
          unfinished",
         "; promote it, too";
     /// The check for `letters-read-only` has failed, or run out of time. The topics are promoted.
-    LETTERS_UNCHECKED = "letters-unchecked", Unknown, Warn,
+    LETTERS_UNCHECKED = "letters-unchecked", Unknown, Report,
         "not all queues were checked for dead-letter topics that are still mirrors: {cause}",
         "; `thalweg migrate status` lists the mirrors";
 }

@@ -39,16 +39,14 @@ codes! {
     FORGOTTEN = "forgotten", Unknown, RefuseWithout(FORCE),
         "{letters} cannot be redriven: the queue has forgotten its earlier redrives, for example \
          by a reset, so a job could run twice",
-        ". `thalweg queue redrive` with `--force` accepts that risk for {positions}",
-        advises_option: true;
+        ". `--accept forgotten` takes that risk for {positions}";
 
     /// `migrate rescue` has brought the letter from the source. Force it only if its job has not
     /// succeeded here; otherwise name the other letters. A letter needs the option only once.
     RESCUED = "rescued", Unknown, RefuseWithout(FORCE),
         "{letters} cannot be redriven: the job of a rescued letter has died in another cluster, \
          and may have succeeded here, so it could run twice",
-        ". `thalweg queue redrive` with `--force` accepts that risk for {positions}",
-        advises_option: true;
+        ". `--accept rescued` takes that risk for {positions}";
 
     /// A part of the dead-letter topic is damaged, deleted, or behind an open transaction.
     UNREAD = "unread", Unknown, Refuse, "letters were not read in {gaps}", "";
@@ -72,42 +70,46 @@ codes! {
 
     /// An earlier redrive has either run these jobs, or found that they cannot run. The queue does
     /// not remember which, so keep the output of a redrive that fails.
-    REPEATED = "repeated", Unknown, Warn,
+    REPEATED = "repeated", Unknown, Report,
         "left out {letters} with which an earlier redrive has dealt", "";
 
-    UNFINISHED = "unfinished", Unknown, Warn,
+    UNFINISHED = "unfinished", Unknown, Report,
         "left out {letters} whose job is unfinished, and runs anyway",
         ". In a topic that was created again, an unfinished job is not the job of an older \
          letter; then repeat the redrive once that job is finished";
 
-    UNCOMPARED = "uncompared", Unknown, Warn,
-        "not all unfinished jobs were compared with their letters: {cause}", "";
+    /// The letters of unfinished jobs are left out. If their topic was created again, the
+    /// unfinished jobs are other jobs, and those of the letters have not run.
+    UNCOMPARED = "uncompared", Unknown, RefuseUnlessAccepted,
+        "not all unfinished jobs were compared with their letters: {cause}",
+        "; repeat the redrive once they are finished";
 
-    /// With `--force`, the leaders do not say which letters were `forgotten` or `rescued`.
-    FORCED = "forced", Unknown, RefuseWithout(FORCE),
-        "with --force, {jobs} may have run before, and would then run twice", "";
+    /// Once `forgotten` or `rescued` is accepted, the leaders do not say to which letters it
+    /// applies.
+    FORCED = "forced", Unknown, Report,
+        "{jobs} may have run before this forced redrive, and would then run twice", "";
 
-    UNASKED = "unasked", Unknown, Warn,
+    UNASKED = "unasked", Harmless, Warn,
         "only the redrive itself finds the letters that were redriven before, and the originals \
          that are gone",
         "";
 
-    HIDDEN_TOPIC = "hidden-topic", Unknown, Warn,
+    HIDDEN_TOPIC = "hidden-topic", Harmless, Warn,
         "the redrive would fail for {jobs} in topics that this user may not describe, or that are \
          gone",
         "";
 
-    NEEDS_FORCE = "needs-force", Unknown, Warn,
-        "the redrive needs --force for {rescued_letters}, unless it was forced before", "";
+    NEEDS_FORCE = "needs-force", Harmless, Warn,
+        "the redrive needs --accept rescued for {rescued_letters}, unless it was forced before", "";
 
     /// The records of these jobs were deleted, perhaps before a worker had finished them. The
     /// output has the `republish` commands.
-    LOST_JOBS = "lost-jobs", Unknown, Warn,
+    LOST_JOBS = "lost-jobs", Unknown, Report,
         "the queue has {lost_jobs}, and cannot tell whether the jobs of these letters have run \
          since their redrive",
         "; publish only the copies of those that have neither run nor been published:";
 
-    DELETED_JOBS = "deleted-jobs", Unknown, Warn,
+    DELETED_JOBS = "deleted-jobs", Unknown, Report,
         "the originals are gone, and the queue cannot tell whether the jobs of these letters have \
          run since their redrive",
         "; publish only the copies of those that have neither run nor been published:";

@@ -1,6 +1,6 @@
 //! The codes of `thalweg migrate rescue`. Their subjects have the source's offsets.
 
-use super::verify;
+use super::{copy, verify};
 use crate::code::codes;
 
 codes! {
@@ -16,6 +16,9 @@ codes! {
     HIDDEN = "hidden", Unknown, RefuseWithout("--force"),
         verify::HIDDEN.sentence, verify::HIDDEN.remedy;
 
+    TARGET_OPEN = "target-open", Unknown, RefuseUnlessAccepted,
+        copy::TARGET_OPEN.sentence, copy::TARGET_OPEN.remedy;
+
     /// The source has lost its last records, and has written others at their offsets. If compaction
     /// has removed copies here, the logs may differ from a lower offset. In that case, save the
     /// source's records with `thalweg consume`.
@@ -29,20 +32,21 @@ codes! {
         "topic {topic}, partition {partition}: the copied records were not compared, so the source \
          may have other records at their offsets: {cause}", "";
 
-    /// The source has an open transaction, or a producer still writes to it.
-    UNSTABLE = "unstable", Unknown, Warn,
+    /// The source has an open transaction, or a producer still writes to it. A later rescue takes
+    /// these records, and `migrate verify` fails until then.
+    UNSTABLE = "unstable", Unknown, Report,
         "topic {topic}, partition {partition}: the source's records from offset {offset} on are \
          new, or not committed yet", "; repeat the rescue later";
 
-    DELETED = "deleted", Lost, Warn,
+    DELETED = "deleted", Lost, Report,
         "topic {topic}, partition {partition}: the source has deleted records up to offset {last}",
         "";
 
-    BEGINNING_DELETED = "beginning-deleted", Unknown, Warn,
+    BEGINNING_DELETED = "beginning-deleted", Unknown, Report,
         "topic {topic}, partition {partition}: the source has deleted records up to offset {last}, \
          so a transaction may lack its beginning", "";
 
-    SKIPPED = "skipped", Lost, Warn,
+    SKIPPED = "skipped", Lost, ChosenBy("--skip-to"),
         "topic {topic}, partition {partition}: no rescue will take the records below {end}", "";
 
     SKIPS_UNFINISHED = "skips-unfinished", Lost, RefuseWithout("--force"),
@@ -62,7 +66,7 @@ codes! {
 
     /// A failover has aborted transactions that the source has committed. The rescue appends them
     /// as a whole, including the records that were copied before.
-    ABORTED_COPIES = "aborted-copies", Lost, Warn,
+    ABORTED_COPIES = "aborted-copies", Lost, Report,
         "topic {topic}, partition {partition}: transactions that the failover has aborted land \
          behind records that follow them in the source; consumers with \
          isolation.level=read_uncommitted, which is Java's default, also read the aborted copies, \
@@ -134,12 +138,12 @@ codes! {
 
     /// A producer has written keys in another encoding while the rescue was appending. To prevent
     /// this, stop the topic's producers before a rescue.
-    MIXED_MEANWHILE = "mixed-meanwhile", Unknown, Warn,
+    MIXED_MEANWHILE = "mixed-meanwhile", Unknown, Report,
         "deleted or replaced values may have come back, because the keys have got several \
          encodings during the rescue: {encodings}", "; check the keys that were written meanwhile";
 
     /// The check for `mixed-meanwhile` has failed. The records are appended.
-    ENCODINGS_UNCOMPARED = "encodings-uncompared", Unknown, Warn,
+    ENCODINGS_UNCOMPARED = "encodings-uncompared", Unknown, Report,
         "not compared: the encodings of the keys written during the rescue: {cause}", "";
 
     EXCEEDS_RETENTION = "exceeds-retention", Unknown, RefuseWithout("--force"),
@@ -154,7 +158,7 @@ codes! {
     SCHEMAS_UNCOMPARED = "schemas-uncompared", Unknown, RefuseWithout("--force"),
         "not compared: the schemas: {cause}", "";
 
-    NO_SCHEMAS_TOPIC = "no-schemas-topic", Unknown, Warn,
+    NO_SCHEMAS_TOPIC = "no-schemas-topic", Harmless, Warn,
         "records seem to have schema ids, but the source lists no _schemas",
         "; if the clusters use different registries, run `thalweg schema import` first";
 
@@ -172,7 +176,7 @@ codes! {
 
     /// A number can begin like the id of a schema. The missing schemas belong to other topics, and
     /// can still be brought after the rescue.
-    TAKEN_FOR_NUMBERS = "taken-for-numbers", Unknown, Warn,
+    TAKEN_FOR_NUMBERS = "taken-for-numbers", Harmless, Warn,
         "keys or values of 8 bytes are taken for numbers",
         "; if they have the schemas with {schemas}, run `thalweg {command}`, too";
 
@@ -183,10 +187,10 @@ codes! {
     VERSION_ADDED = "version-added", Harmless, Warn,
         "the source's schema with {schema} becomes {version}", "";
 
-    ONLY_NEW_VERSIONS = "only-new-versions", Unknown, Warn,
+    ONLY_NEW_VERSIONS = "only-new-versions", Harmless, Warn,
         "only new versions are taken", "; repeat the source's late deletions and settings here";
 
     /// The records are appended, but `migrate status` may still list them as left in the source.
-    STATUS_OUTDATED = "status-outdated", Unknown, Warn,
+    STATUS_OUTDATED = "status-outdated", Unknown, Report,
         "the findings of `thalweg migrate status` were not refreshed: {cause}", "";
 }

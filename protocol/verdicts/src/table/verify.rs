@@ -1,7 +1,8 @@
 //! The codes of `thalweg migrate verify`. The first part has those of the audit, which
 //! `migrate status` and `migrate promote` show, too.
 //!
-//! A refusal is a difference between the clusters. Its option leaves the subject out.
+//! A code that cannot be accepted is a *difference* between the clusters. Its option leaves the
+//! subject out. The other refusals stop `verify` and `promote`, and are notes elsewhere.
 
 use crate::code::codes;
 
@@ -18,24 +19,27 @@ codes! {
     NAME_TAKEN = "name-taken", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic} is not copied: {cause}", "";
     /// The records have expired in the source, or were deleted there. Nothing brings them back.
-    SKIPPED_OFFSETS = "skipped-offsets", Lost, Warn,
+    SKIPPED_OFFSETS = "skipped-offsets", Lost, Report,
         "topic {topic}: the source has deleted {offsets} before they were copied", "";
     WRONG_DIRECTION = "wrong-direction", Harmless, Warn,
         "topic {topic}: the source's topic is a mirror of this cluster",
         "; stop the copiers of this direction, and exchange --from and --broker";
-    DELETED_AFTER_PROMOTION = "deleted-after-promotion", Lost, Warn,
+    DELETED_AFTER_PROMOTION = "deleted-after-promotion", Lost, Report,
         "topic {topic} was promoted, and then deleted here",
         "; after `thalweg migrate forget {topic}` it is copied again";
-    /// Names that begin with `__`, `_confluent` or `_redpanda` usually belong to the source itself.
-    RESERVED_NAME = "reserved-name", Lost, Warn,
+    /// Names that begin with `__`, `_confluent` or `_redpanda` often belong to the source itself.
+    RESERVED_NAME = "reserved-name", Lost, RefuseUnlessAccepted,
         "topic {topic} is not copied because of its prefix",
         "; if it has the state of an application, as for ksqlDB, name it with --topic, and \
          otherwise with --exclude";
+    /// The name is known as that of a vendor's metrics, licence or balancer. `--topic` copies it.
+    VENDOR_TOPIC = "vendor-topic", Harmless, Warn,
+        "topic {topic} is not copied, because it belongs to the source itself", "";
     /// These topics are neither selected nor excluded. Copy them if you need them.
-    UNNAMED_TOPICS = "unnamed-topics", Lost, Warn,
+    UNNAMED_TOPICS = "unnamed-topics", Harmless, Warn,
         "no copier's --topic names {count} of the source: {names}", "";
     /// MirrorMaker appends to the source's topic, so a forgotten producer cannot be found.
-    GOING_BACK = "going-back", Unknown, Warn,
+    GOING_BACK = "going-back", Harmless, Warn,
         "topic {topic} is going back to the source, so its new records there are not looked at", "";
     RECORDS_LEFT = "records-left", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic} is promoted, but the source has records that were not copied: {ranges}",
@@ -51,7 +55,7 @@ codes! {
         "; check the direction of --from and --broker, and compare the records with \
          `thalweg consume`";
     /// A cluster leaves out the topics and groups that a user may not describe, without an error.
-    HIDDEN = "hidden", Unknown, Warn,
+    HIDDEN = "hidden", Unknown, RefuseUnlessAccepted,
         "the {cluster}'s user {causes}; hidden topics, schemas, groups and queues are neither \
          copied nor compared, so records may be lost or processed twice",
         "; use an admin's {login}";
@@ -68,42 +72,42 @@ codes! {
         GROUP_REMEDY;
     /// A rehearsal after the group's last commit in the source leaves the same offsets as a move.
     /// Only you can tell them apart.
-    GROUP_AHEAD = "group-ahead", Unknown, Warn,
+    GROUP_AHEAD = "group-ahead", Unknown, Report,
         "group {group} is further here than in the source, which is right if it has moved; after a \
          rehearsal it skips the rehearsed records, as in partition {partition} of topic {topic} \
          from offset {offset} on",
         ": stop it, and run `thalweg group delete-offsets` for a new copy, or in a promoted topic \
          `thalweg group reset` to the source's offsets";
     /// The offsets were deleted in the source, have expired there, or are hidden.
-    OFFSETS_UNLISTED = "offsets-unlisted", Unknown, Warn,
+    OFFSETS_UNLISTED = "offsets-unlisted", Harmless, Warn,
         "group {group} has copied offsets in topic {topic} that the source no longer lists",
         "; it continues at them here, unless you run `thalweg group delete-offsets`";
     /// The group would repeat records here. Move it with `thalweg group reset`, or stop it.
-    GROUP_BEHIND = "group-behind", Lost, Warn,
+    GROUP_BEHIND = "group-behind", Lost, Report,
         "group {group} is not copied in a promoted topic, and is further in the source: {offsets}",
         "";
-    GROUP_WITHOUT_MIRROR = "group-without-mirror", Lost, Warn,
+    GROUP_WITHOUT_MIRROR = "group-without-mirror", Harmless, Warn,
         "group {group} has offsets in topic {topic}, which has no mirror", "";
     QUEUE_WITHHELD = "queue-withheld", Unknown, RefuseUnlessLeftOut("--exclude-group"),
         "queue {group} is not compared: the source has not yet checked it against the log of \
          {topic}:{partition}",
         "; try again";
     /// The source withholds a queue's state in a topic that is no mirror here.
-    QUEUE_WITHHELD_ELSEWHERE = "queue-withheld-elsewhere", Unknown, Warn,
+    QUEUE_WITHHELD_ELSEWHERE = "queue-withheld-elsewhere", Unknown, Report,
         QUEUE_WITHHELD.sentence, QUEUE_WITHHELD.remedy;
     /// The retry of an earlier job leaves no trace in a queue's offsets. Stop the source's workers
     /// before you start those here.
-    JOBS_IN_BOTH = "jobs-in-both", Unknown, Warn,
+    JOBS_IN_BOTH = "jobs-in-both", Unknown, Report,
         "queue {group} has unfinished jobs of topic {topic} in both clusters; jobs that a worker \
          has finished in the source since their copy run again here",
         "";
-    JOBS_FINISHED_THERE = "jobs-finished-there", Unknown, Warn,
+    JOBS_FINISHED_THERE = "jobs-finished-there", Unknown, Report,
         "queue {group} has unfinished jobs that are finished in the source; unless they were \
          redriven here, they run twice: {offsets}",
         "";
     /// A letter that the source has redriven after the last copy stays a dead letter here. Redrive
     /// only the other letters.
-    LETTERS_REDRIVEN_THERE = "letters-redriven-there", Unknown, Warn,
+    LETTERS_REDRIVEN_THERE = "letters-redriven-there", Unknown, Report,
         "queue {group} has dead letters that may have been redriven in the source since their \
          copy; a redrive here would run those jobs again",
         "";
@@ -113,14 +117,14 @@ codes! {
          pause and dead letters: {cause}",
         "";
     /// The source cannot tell a queue's settings. Set them here.
-    QUEUE_SETTINGS_UNREAD = "queue-settings-unread", Unknown, Warn,
+    QUEUE_SETTINGS_UNREAD = "queue-settings-unread", Unknown, RefuseUnlessAccepted,
         QUEUE_SETTINGS_DENIED.sentence, "";
-    QUEUE_SETTING_UNKNOWN = "queue-setting-unknown", Lost, Warn,
+    QUEUE_SETTING_UNKNOWN = "queue-setting-unknown", Harmless, Warn,
         "queue {group}: its setting {setting} is unknown here", "";
     /// A queue that has run here keeps its own settings, and so does a pause that you set here. A
     /// failover knows only the copier's last comparison. Correct the settings before you start the
     /// workers.
-    QUEUE_SETTING_KEPT = "queue-setting-kept", Lost, Warn,
+    QUEUE_SETTING_KEPT = "queue-setting-kept", Lost, Report,
         "queue {group}: {setting} is {there} in the source, but stays {here} here", "";
     QUEUE_SETTING_PENDING = "queue-setting-pending", Lost, RefuseUnlessLeftOut("--exclude-group"),
         "queue {group}: {setting} is {there} in the source, and {here} in the target",
@@ -128,12 +132,13 @@ codes! {
     QUEUE_SETTINGS_HIDDEN = "queue-settings-hidden", Unknown, RefuseUnlessLeftOut("--exclude-group"),
         "the target does not tell the settings of queue {group}: {cause}", "";
     /// The source does not list its ACLs or quotas, usually because its user lacks a right.
-    ACLS_UNCOMPARED = "acls-uncompared", Unknown, Warn,
+    ACLS_UNCOMPARED = "acls-uncompared", Harmless, Warn,
         "the source's {things} are left out: {cause}", "";
-    ACL_UNSUPPORTED = "acl-unsupported", Unknown, Warn,
+    ACL_UNSUPPORTED = "acl-unsupported", Harmless, Warn,
         "not all of the source's {things} can be stored here: {omission}", "";
-    /// A cluster without security stores neither ACLs nor quotas, and allows everything.
-    TARGET_OPEN = "target-open", Unknown, Warn,
+    /// A cluster without security stores neither ACLs nor quotas, and allows everything. The copier
+    /// has a refusal of the same name.
+    TARGET_OPEN = "target-open", Unknown, Report,
         "the source has {rules}, but the target is open and takes none",
         "; after `thalweg security init`, a run with --once --follow-access adds them";
     /// Add the ACL here. Before the first promotion, `--follow-access` does that.
@@ -143,7 +148,7 @@ codes! {
     ACL_REVOKED = "acl-revoked", Lost, RefuseUnlessLeftOut("--skip"),
         "the source has revoked an ACL that the target still has: {acl}", "; remove it here, too";
     /// A denial on a promoted topic usually keeps forgotten clients away from the source.
-    DENIAL_ONLY_THERE = "denial-only-there", Unknown, Warn,
+    DENIAL_ONLY_THERE = "denial-only-there", Unknown, Report,
         "only the source has the denial: {acl}",
         "; add it here, unless it only keeps clients away from the source";
     /// Remove the ACL, unless it is intended.
@@ -161,12 +166,12 @@ codes! {
     /// A running copier copies the setting, unless `--config` sets it.
     SETTING_DIFFERS = "setting-differs", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic}: {setting} is {there} in the source, and {here} in the mirror", "";
-    SETTINGS_NOT_COPIED = "settings-not-copied", Lost, Warn,
+    SETTINGS_NOT_COPIED = "settings-not-copied", Harmless, Warn,
         "topic {topic}: these settings are not copied, because they are unknown here or belong to \
          the source's brokers: {settings}",
         "; `thalweg topic alter` sets those that you want";
     /// Without the source's schemas, the promoted topic would refuse every record.
-    VALIDATION_NOT_COPIED = "validation-not-copied", Lost, Warn,
+    VALIDATION_NOT_COPIED = "validation-not-copied", Harmless, Warn,
         "topic {topic}: its validation of schemas is not copied, because _schemas is not",
         "; run `thalweg schema import`, and then switch it on with `thalweg topic alter`";
     /// The mirror keeps its whole history on the disks.
@@ -194,12 +199,12 @@ codes! {
     DIVERGED_BEFORE_RESCUE = "diverged-before-rescue", Lost, RefuseUnlessLeftOut("--exclude"),
         DIVERGED.sentence, "; a rescue has passed them, so save them with `thalweg consume`";
     /// A promoted topic has deleted its copied records, or they cannot be read.
-    COPIES_UNCOMPARED = "copies-uncompared", Unknown, Warn,
+    COPIES_UNCOMPARED = "copies-uncompared", Unknown, Report,
         "topic {topic}, partition {partition}: the copied records were not compared, so the source \
          may have other records at their offsets: {cause}",
         "";
     /// If the source commits the transaction, `migrate rescue` brings its records.
-    TRANSACTION_OPEN_THERE = "transaction-open-there", Unknown, Warn,
+    TRANSACTION_OPEN_THERE = "transaction-open-there", Unknown, RefuseUnlessAccepted,
         "topic {topic}, partition {partition}: a transaction that the failover has aborted is \
          still open in the source",
         "; repeat this once it has ended";
@@ -207,9 +212,9 @@ codes! {
     PROMOTED = "promoted", Harmless, Warn,
         "topic {topic} is promoted, so at most the end of its copy is compared", "";
     /// Each cluster has its own registry, and one of them cannot be read.
-    SCHEMAS_UNCOMPARED = "schemas-uncompared", Unknown, Warn,
+    SCHEMAS_UNCOMPARED = "schemas-uncompared", Unknown, RefuseUnlessAccepted,
         "not compared: the schemas: {cause}", "";
-    SCHEMA_IDS_CLASH = "schema-ids-clash", Lost, Warn,
+    SCHEMA_IDS_CLASH = "schema-ids-clash", Lost, RefuseUnlessAccepted,
         "copied records with these ids are misread with other schemas here: {ids}", "";
     GROUP_MISSING = "group-missing", Lost, RefuseUnlessLeftOut("--exclude-group"),
         "group {group} has no offsets in the target", OFFSETS_FOLLOW;
@@ -219,22 +224,22 @@ codes! {
         "group {group}, topic {topic}, partition {partition}: {difference}", OFFSETS_FOLLOW;
     /// Only a group that is idle in both clusters, and lies wholly in the compared topics, can
     /// count as equal.
-    GROUPS_UNCOMPARED = "groups-uncompared", Unknown, Warn,
+    GROUPS_UNCOMPARED = "groups-uncompared", Harmless, Warn,
         "not compared: {count} {reason}: {subjects}", "";
-    LEFT_OUT = "left-out", Unknown, Warn, "not compared: {things}", "";
+    LEFT_OUT = "left-out", Harmless, Warn, "not compared: {things}", "";
     /// Every successful run has this note.
     NEVER_COMPARED = "never-compared", Harmless, Warn,
         "never compared: users, quotas, settings of consumer groups, topic settings that are not \
          copied, and records, topics and groups that only the target has",
         "";
     /// No copier has reached these records in time. The next copier counts them as skipped offsets.
-    DELETED_THERE = "deleted-there", Lost, Warn,
+    DELETED_THERE = "deleted-there", Lost, Report,
         "topic {topic}, partition {partition}: the source has deleted the records from offset \
          {first} to {last} before they were copied",
         "";
-    /// Records that you delete in a mirror stay missing. Delete the mirror to copy them again.
-    DELETED_HERE = "deleted-here", Lost, Warn,
+    /// Records that you delete in a mirror stay missing.
+    DELETED_HERE = "deleted-here", Lost, RefuseUnlessAccepted,
         "topic {topic}, partition {partition}: the records from offset {first} to {last} are \
          deleted here, but not in the source",
-        "";
+        "; if the topic is still a mirror, delete it to copy them again";
 }

@@ -12,7 +12,7 @@ use super::result::{Audit, Clusters};
 use crate::findings::{about_records, about_topic, records_subject};
 use crate::inventory::{Inventory, InventoryAction, of_source};
 use crate::mirrors::partition;
-use crate::options::{Scope, TopicChoice};
+use crate::options::{Scope, TopicChoice, is_vendor_topic};
 use crate::source::SourceErrorKind;
 
 /// The offsets of one partition that only the source has.
@@ -33,8 +33,10 @@ pub(crate) fn uncopied(inventory: &Inventory, scope: &Scope) -> Verdict {
             InventoryAction::Leave(cause) => finding(verify::NAME_TAKEN).with("cause", cause),
         });
     }
-    let reserved = inventory.left_out(scope, TopicChoice::Reserved);
-    verdict.extend(reserved.into_iter().map(|name| about_topic(verify::RESERVED_NAME, name)));
+    for name in inventory.left_out(scope, TopicChoice::Reserved) {
+        let code = if is_vendor_topic(name) { verify::VENDOR_TOPIC } else { verify::RESERVED_NAME };
+        verdict.add(about_topic(code, name));
+    }
     let unnamed = inventory.left_out(scope, TopicChoice::Unnamed);
     if scope.follows_copiers() && !unnamed.is_empty() {
         let finding = Finding::new(verify::UNNAMED_TOPICS, Subject::Everything);

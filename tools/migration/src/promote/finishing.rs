@@ -18,6 +18,7 @@ use thalweg_operations::queues::find_letter_topic;
 use thalweg_operations::schemas::fault_warnings;
 use thalweg_operations::{Failure, values};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_verdicts::table::promote::FAILOVER;
 use thalweg_verdicts::{Ruling, Verdict};
 use tokio::time::timeout;
 
@@ -26,7 +27,7 @@ use super::verdict::{
     Aftermath, Audited, LastLook, after_promotion, consequences, failover, last_audit,
     stored_findings,
 };
-use super::waiting::{PromoteOptions, WaitOutcome, await_readiness};
+use super::waiting::{PromoteOptions, WaitOutcome, await_readiness, require_accepted};
 use crate::audit::run_audit;
 use crate::inventory::{Inventory, MirrorOrigin, TargetTopicRole};
 use crate::notes::Notes;
@@ -36,8 +37,6 @@ use crate::source::{Boundary, Source};
 
 /// A coordinator that is down must not hold up the result of a promotion for long.
 const QUEUE_SEARCH_MAX: Duration = Duration::from_secs(15);
-
-const FORCED: &[&str] = &["--force"];
 
 #[derive(Debug, Default, Serialize, JsonSchema)]
 pub struct Promoted {
@@ -67,16 +66,19 @@ impl Promoted {
     }
 }
 
-/// The warnings that are known before a promotion. `is_forced` makes it a failover.
+/// The warnings that are known before a promotion. Fails if a failover has a risk that `given`
+/// does not accept.
 pub fn promotion_risks<'a>(
     admin: &'a Admin,
     mirrors: &'a [MirrorStatus],
-    is_forced: bool,
-) -> LocalBoxFuture<'a, Vec<String>> {
+    given: &'a [&'a str],
+) -> LocalBoxFuture<'a, Result<Vec<String>, Failure>> {
     Box::pin(async move {
-        let mut verdict = if is_forced { failover(mirrors) } else { Verdict::default() };
+        let is_failover = FAILOVER.is_accepted(given);
+        let mut verdict = if is_failover { failover(mirrors) } else { Verdict::default() };
+        require_accepted(&verdict, given)?;
         verdict.extend(find_seals(admin, mirrors).await);
-        verdict.rule(FORCED).warnings
+        Ok(verdict.report().warnings)
     })
 }
 
@@ -84,15 +86,17 @@ pub fn promotion_risks<'a>(
 pub fn fail_over<'a>(
     admin: &'a Admin,
     mirrors: &'a [MirrorStatus],
+    given: &'a [&'a str],
 ) -> LocalBoxFuture<'a, Result<Promoted, Failure>> {
     Box::pin(async move {
         let mut verdict = failover(mirrors);
+        require_accepted(&verdict, given)?;
         let topics = make_writable(admin, mirrors, &mut verdict).await?;
         let stored = migration::findings(admin).await.map_err(Failure::into_text);
         let messages = stored.map(|all| all.into_iter().map(|finding| finding.message).collect());
         let repeated = stored_findings(messages, &verdict);
         verdict.extend(repeated);
-        Ok(Promoted { forced: true, ..Promoted::new(topics, verdict.rule(FORCED)) })
+        Ok(Promoted { forced: true, ..Promoted::new(topics, verdict.report()) })
     })
 }
 
@@ -116,7 +120,7 @@ pub fn promote<'a>(
         verdict.extend(ready.records_left);
         let audited = audit_again(admin, source, &topics, options, &mut verdict).await;
         verdict.extend(last_audit(audited.map_err(Failure::into_text)));
-        let ruling = verdict.rule(options.given());
+        let ruling = verdict.rule(&options.given);
         Ok(Promoted { groups: ready.groups, ..Promoted::new(promoted, ruling) })
     })
 }

@@ -132,6 +132,18 @@ pub(super) fn inexact_groups(groups: Option<&[(String, Shortfall)]>) -> Verdict 
     findings.collect()
 }
 
+/// The records that only the mirror has deleted. `source_start` is read after `before`, and is
+/// `None` if the source has not answered.
+pub(super) fn deleted_in_mirror(
+    (topic, partition): &NamedSourcePartition,
+    before: &Readiness,
+    source_start: Option<Offset>,
+) -> Option<Finding> {
+    // A log start only rises, so the copier's earlier reading hides no record.
+    let source_start = source_start.unwrap_or(before.progress.source_start);
+    deleted_here(topic, *partition, source_start, before.progress.mirror?.log_start)
+}
+
 /// One partition of the source, before and after its promotion.
 pub(super) struct LastLook<'a> {
     pub(super) partition: &'a NamedSourcePartition,
@@ -146,18 +158,15 @@ pub(super) struct LastLook<'a> {
 pub(super) fn after_promotion(looks: Vec<LastLook<'_>>) -> Verdict {
     let mut verdict = Verdict::default();
     let mut grown: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for LastLook { partition: (topic, partition), before, source_end, source_start } in looks {
+    for LastLook { partition: at, before, source_end, source_start } in looks {
+        let (topic, partition) = at;
         let subject = partition_subject(topic, *partition);
         if let Some(end) = verdict.checked(promote::GROWTH_UNCHECKED, subject, source_end)
             && end > before.source_end
         {
             grown.entry(topic).or_default().push((*partition, before.source_end..end));
         }
-        // A log start only rises, so the copier's earlier reading hides no record.
-        let source_start = source_start.unwrap_or(before.progress.source_start);
-        if let Some(mirror) = before.progress.mirror {
-            verdict.extend(deleted_here(topic, *partition, source_start, mirror.log_start));
-        }
+        verdict.extend(deleted_in_mirror(at, before, source_start));
     }
     for (topic, ranges) in grown {
         verdict.extend(has_grown(topic, &ranges));

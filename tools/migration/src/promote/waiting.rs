@@ -19,12 +19,13 @@ use thalweg_client::{Admin, Offset};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::{Failure, FailureKind, values};
 use thalweg_safeguards::MutexExt;
+use thalweg_verdicts::table::promote::UNPROVEN_END;
 use thalweg_verdicts::{Subject, Verdict};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::choosing::WantedTopics;
 use super::evidence::{self, Evidence, Minimums, NamedSourcePartition};
-use super::verdict::{Audited, inexact_groups, unproven_ends};
+use super::verdict::{Audited, deleted_in_mirror, inexact_groups, unproven_ends};
 use crate::audit::{Audit, run_audit};
 use crate::context::Context;
 use crate::copier::Copier;
@@ -34,7 +35,7 @@ use crate::notes::{Notes, WaitNotes};
 use crate::options::{CopyOptions, Scope};
 use crate::plan::{Promotion, PromotionBlocker, PromotionStep, Readiness};
 use crate::rounds::{Demand, GroupCopy};
-use crate::source::Source;
+use crate::source::{Boundary, Source};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause after a round for the groups that has failed.
@@ -45,15 +46,8 @@ pub struct PromoteOptions {
     pub scope: Scope,
     pub wanted: WantedTopics,
     pub wait: Duration,
-    /// Whether the promotion goes on without the source's evidence for its log ends.
-    pub accepts_unproven: bool,
-}
-
-impl PromoteOptions {
-    /// The options that accept findings.
-    pub(super) const fn given(&self) -> &'static [&'static str] {
-        if self.accepts_unproven { &["--accept-unproven"] } else { &[] }
-    }
+    /// The codes and the options that accept findings.
+    pub given: Vec<&'static str>,
 }
 
 /// The result of the wait. `readiness` has the order of `partitions`.
@@ -63,7 +57,7 @@ pub(super) struct WaitOutcome {
     pub(super) readiness: Vec<Readiness>,
     /// The groups with exactly the source's offsets.
     pub(super) groups: Vec<String>,
-    /// The findings about groups, and those of the last audit, that do not prevent the promotion.
+    /// The findings about groups and deleted records, and those of the last audit.
     pub(super) accepted: Verdict,
     /// The partitions without evidence.
     pub(super) unproven: Verdict,
@@ -83,14 +77,17 @@ impl WaitOutcome {
         ends
     }
 
-    /// Fails if the promotion would leave a wanted topic or a group behind.
-    fn account(&mut self, audited: &Audited<'_>) -> Result<(), Failure> {
+    /// The records that the source has, and that only the mirrors have deleted.
+    async fn find_deletions(&self, source: &Source) -> Verdict {
+        let starts = source.offsets(&self.partitions, Boundary::Start).await;
+        let mirrors = self.partitions.iter().zip(&self.readiness).zip(starts);
+        let found = mirrors.map(|((at, before), start)| deleted_in_mirror(at, before, start.ok()));
+        found.flatten().collect()
+    }
+
+    /// Fails if the promotion would leave records, a wanted topic or a group behind.
+    fn account(&mut self, audited: &Audited<'_>, given: &[&str]) -> Result<(), Failure> {
         let verdict = audited.before_promotion();
-        let ruling = verdict.rule(&[]);
-        if !ruling.refusals.is_empty() {
-            let text = format!("nothing was promoted:\n  {}", ruling.refusals.join("\n  "));
-            return Err(Failure::new(FailureKind::Conflict, text).with_codes(ruling.codes));
-        }
         for finding in verdict.findings() {
             if let Subject::Group(named) = &finding.subject {
                 self.groups.retain(|group| group != named);
@@ -98,8 +95,17 @@ impl WaitOutcome {
         }
         self.accepted.extend(verdict);
         self.records_left = audited.records_left();
-        Ok(())
+        require_accepted(&self.accepted, given)
     }
+}
+
+pub(super) fn require_accepted(verdict: &Verdict, given: &[&str]) -> Result<(), Failure> {
+    let ruling = verdict.rule(given);
+    if ruling.refusals.is_empty() {
+        return Ok(());
+    }
+    let text = format!("nothing was promoted:\n  {}", ruling.refusals.join("\n  "));
+    Err(Failure::new(FailureKind::Conflict, text).with_codes(ruling.codes))
 }
 
 /// Fills in the unproven ends with the leaders' log ends, or else with their high watermarks.
@@ -122,13 +128,14 @@ pub(super) async fn await_readiness(
     options: &PromoteOptions,
     notes: &Notes,
 ) -> Result<WaitOutcome, Failure> {
-    let mut ready =
-        WaitOutcome { accepts_unproven: options.accepts_unproven, ..WaitOutcome::default() };
+    let accepts_unproven = UNPROVEN_END.is_accepted(&options.given);
+    let mut ready = WaitOutcome { accepts_unproven, ..WaitOutcome::default() };
     if topics.is_empty() {
         let inventory = Inventory::take(admin, source).await?;
         let audit = run_audit(admin, source, &inventory, &options.scope).await.complete()?;
         let wanted = &options.wanted;
-        ready.account(&Audited { wanted, topics, inventory: &inventory, audit: &audit.verdict })?;
+        let audited = Audited { wanted, topics, inventory: &inventory, audit: &audit.verdict };
+        ready.account(&audited, &options.given)?;
         return Ok(ready);
     }
     let scope = Scope { promoting: topics.to_vec(), ..options.scope.clone() };
@@ -145,7 +152,7 @@ pub(super) async fn await_readiness(
         noted: WaitNotes::new(Instant::now()),
     };
     let Ok(result) = timeout(options.wait, copier.guard(waiting.until_ready())).await else {
-        let unproven = waiting.ready.unproven.rule(options.given());
+        let unproven = waiting.ready.unproven.rule(&options.given);
         let codes = if unproven.refusals.is_empty() { BTreeSet::new() } else { unproven.codes };
         return Err(Failure::failed(format!(
             "nothing was promoted within {}: {}",
@@ -202,12 +209,13 @@ impl Waiting<'_> {
                     }
                     match self.commit_groups(&mut round).await {
                         Ok((inventory, audit)) => {
-                            self.ready.account(&Audited {
+                            let audited = Audited {
                                 wanted: &self.options.wanted,
                                 topics: self.topics,
                                 inventory: &inventory,
                                 audit: &audit.verdict,
-                            })?;
+                            };
+                            self.ready.account(&audited, &self.options.given)?;
                             promotion.groups_committed();
                         }
                         Err(failure) => {
@@ -239,6 +247,8 @@ impl Waiting<'_> {
             self.ready.groups = copied.exact;
             self.ready.accepted = inexact_groups(Some(copied.inexact.as_slice()));
         }
+        let deletions = self.ready.find_deletions(source).await;
+        self.ready.accepted.extend(deletions);
         let audit = run_audit(admin, source, &inventory, &options.scope).await.complete()?;
         Ok((inventory, audit))
     }
@@ -259,7 +269,7 @@ impl Waiting<'_> {
             slots(context, self.topics)?.into_iter().unzip();
         let mut ends = evidence::gather(&context.source, &partitions, &self.ready.minimums).await;
         self.ready.unproven = unproven_ends(&partitions, &ends);
-        if let Some(reason) = self.ready.unproven.rule(self.options.given()).refusals.pop() {
+        if let Some(reason) = self.ready.unproven.rule(&self.options.given).refusals.pop() {
             return Ok(Err(reason));
         }
         if !self.ready.unproven.findings().is_empty() {

@@ -28,13 +28,12 @@ use super::sending::{ProducerOptions, open_producer};
 use super::verdict::{judge, judge_aftermath};
 use crate::audit::{find_hidden, refresh_findings, target_readers};
 use crate::compare::{ComparedPartition, Logs};
+use crate::exposure::Exposure;
 use crate::inventory::{Inventory, InventoryAction, MIRRORS_TARGET, of_source};
 use crate::promotions::PromotedTopic;
 use crate::retry::with_retries;
 use crate::source::{Boundary, Source, SourceTopic};
 use crate::verify::read_schemas;
-
-const FORCED: &[&str] = &["--force"];
 
 const GOING_BACK: &str = "has MirrorMaker's copies in the source, because the way back has begun; \
     a rescue would repeat them";
@@ -48,8 +47,8 @@ const IMPORT_INSTEAD: &str =
 #[derive(Clone, Debug)]
 pub struct RescueOptions {
     pub is_dry_run: bool,
-    /// Whether to go on despite the findings that refuse without `--force`.
-    pub is_forced: bool,
+    /// The codes and the options that accept findings.
+    pub given: Vec<&'static str>,
     /// By partition, the source's offset below which the records count as handled.
     pub skips: BTreeMap<usize, Offset>,
 }
@@ -101,7 +100,7 @@ async fn rescue_topic(
     admin: &Admin,
     source: &Source,
     name: &str,
-    RescueOptions { is_dry_run, is_forced, skips }: RescueOptions,
+    RescueOptions { is_dry_run, given, skips }: RescueOptions,
     confirm: &mut dyn FnMut(&Rescued) -> Result<(), Failure>,
 ) -> Result<Rescued, Failure> {
     let mut producer = None;
@@ -134,8 +133,12 @@ async fn rescue_topic(
     let mut rescue = Rescue { admin, source, topic, promoted, ours, skips, logs };
     rescue.check_request(&inventory)?;
     let (facts, encodings) = Box::pin(rescue.collect_facts(&inventory)).await?;
-    let given_options: &[&str] = if is_dry_run || is_forced { FORCED } else { &[] };
-    let Ruling { warnings, codes, .. } = unless_refused(name, judge(&facts).rule(given_options))?;
+    let mut verdict = judge(&facts);
+    if facts.partitions.iter().any(|found| found.coverage.taken > 0) {
+        verdict.extend(Exposure::read(admin, source).await?.of_rescue());
+    }
+    let ruling = if is_dry_run { verdict.report() } else { verdict.rule(&given) };
+    let Ruling { warnings, codes, .. } = unless_refused(name, ruling)?;
     let coverages = facts.partitions.iter().map(|found| (found.partition, &found.coverage));
     let partitions = coverages.filter_map(|(partition, coverage)| range_of(partition, coverage));
     let planned =
@@ -159,9 +162,9 @@ fn unless_refused(topic: &str, ruling: Ruling) -> Result<Ruling, Failure> {
         "topic {topic} is not rescued:\n  {}",
         [ruling.refusals, ruling.warnings].concat().join("\n  ")
     );
-    let hint = "--force accepts this; --skip-to PARTITION/OFFSET leaves out the records \
-        that are processed, or that you have copied with `thalweg consume` and \
-        `produce`";
+    let hint = "--accept CODE accepts one code in brackets, and --force most of them; --skip-to \
+        PARTITION/OFFSET leaves out the records that are processed, or that you have copied with \
+        `thalweg consume` and `produce`";
     Err(Failure::new(FailureKind::Conflict, text).with_hint(hint).with_codes(ruling.codes))
 }
 
@@ -178,7 +181,7 @@ fn range_of(partition: PartitionIndex, coverage: &RescueCoverage) -> Option<Resc
 fn report(planned: Rescued, aftermath: &Aftermath) -> Rescued {
     let Rescued { topic, warnings, mut codes, .. } = planned;
     // The records are appended, so nothing is left to refuse.
-    let ruling = judge_aftermath(&topic, aftermath).rule(FORCED);
+    let ruling = judge_aftermath(&topic, aftermath).report();
     codes.extend(ruling.codes);
     let mut later = ruling.warnings;
     let known: HashSet<&String> = warnings.iter().collect();

@@ -11,11 +11,14 @@ use thalweg_client::{AccessChange, Admin};
 use thalweg_operations::migration::{MigrationState, StateEntryChange};
 use thalweg_operations::{Failure, values};
 use thalweg_safeguards::defects::{Defect, planted};
+use thalweg_verdicts::Ruling;
 
 use crate::context::Context;
+use crate::exposure::Exposure;
 use crate::inventory::{Inventory, InventoryAction};
 use crate::options::CopyOptions;
 use crate::rules::{CopiedRule, Rules, opened, with_hint};
+use crate::source::Source;
 
 /// The most changes in one request.
 const CHANGES_MAX: usize = 500;
@@ -26,6 +29,17 @@ pub(crate) fn adds_access(inventory: &Inventory, options: &CopyOptions) -> bool 
         return true;
     }
     !inventory.has_promoted(&options.scope) && (options.follows_access || !inventory.has_mirrors())
+}
+
+/// Refuses a copier that would make protected records readable for others.
+pub(crate) async fn rule_on_access(
+    admin: &Admin,
+    source: &Source,
+    inventory: &Inventory,
+    options: &CopyOptions,
+) -> Result<Ruling, Failure> {
+    let copies_acls = adds_access(inventory, options) && !options.scope.skips_acls();
+    Ok(Exposure::read(admin, source).await?.of_copier(copies_acls).rule(&options.accepted))
 }
 
 /// Reads the source's rules, which [`copy_rules`] takes once no topic is found to be promoted.

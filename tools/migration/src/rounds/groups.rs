@@ -430,10 +430,8 @@ impl<'a> Pass<'a> {
                 && !promoted.contains(&offset.topic)
         });
         if let Some(GroupOffset { topic, .. }) = left_behind {
-            let is_copied =
-                read.offsets.iter().any(|offset| self.partitions.ids.contains_key(&offset.topic));
-            let reason = Shortfall::NoMirror(topic.clone());
-            self.inexact.insert(name.clone(), is_copied.then_some(reason));
+            let moves = wanted.is_some() && !self.context.options.scope.excludes_group(name);
+            self.inexact.insert(name.clone(), moves.then(|| Shortfall::NoMirror(topic.clone())));
         } else if group.kind == GroupKind::Share
             && !queues::copies_entries(self.context, read).await?
         {

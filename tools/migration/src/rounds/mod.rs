@@ -12,7 +12,7 @@ mod reports;
 mod tests;
 mod topics;
 
-pub(crate) use access::{adds_access, copy_rules, read_rules, revoke_rights};
+pub(crate) use access::{adds_access, copy_rules, read_rules, revoke_rights, rule_on_access};
 pub(crate) use audits::repeat_audits;
 pub(crate) use groups::{Demand, GroupCopy, Shortfall};
 pub(crate) use keys::compare_unverified;

@@ -34,6 +34,15 @@ pub(crate) enum Visibility {
     Unknown,
 }
 
+/// The way in which the source guards its topics.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Protection {
+    /// Whether this connection has a login, or the source has ACLs or hides them.
+    pub(crate) is_protected: bool,
+    /// A sentence for each denial on topics that Thalweg cannot store.
+    pub(crate) denials_left_out: Vec<String>,
+}
+
 /// The entries of the source, divided by whether Thalweg can store them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Described<T> {
@@ -63,6 +72,26 @@ pub(super) async fn acls(brokers: &Brokers) -> Result<Described<Acl>, SourceErro
     let listed = resources(brokers).await?;
     let all = listed.iter().flat_map(|on| on.acls.iter().map(move |entry| acl(on, entry)));
     Ok(Described::divide(all))
+}
+
+pub(super) async fn protection(brokers: &Brokers) -> Result<Protection, SourceError> {
+    let mut protection = Protection { is_protected: brokers.has_login(), ..Protection::default() };
+    let listed = match resources(brokers).await {
+        Ok(listed) => listed,
+        Err(error) if error.is_retriable() => return Err(error),
+        Err(error) => {
+            protection.is_protected |= error.kind == SourceErrorKind::Denied;
+            Vec::new()
+        }
+    };
+    for resource in &listed {
+        protection.is_protected |= !resource.acls.is_empty();
+        if resource.resource_type.cast_unsigned() == ResourceKind::Topic.number() {
+            let denials = resource.acls.iter().filter(|entry| is_denial(entry));
+            protection.denials_left_out.extend(denials.filter_map(|it| acl(resource, it).err()));
+        }
+    }
+    Ok(protection)
 }
 
 /// Includes the ACLs that Thalweg cannot store.

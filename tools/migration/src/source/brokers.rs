@@ -71,6 +71,10 @@ impl Brokers {
         Ok(brokers)
     }
 
+    pub(super) fn has_login(&self) -> bool {
+        self.options.has_login()
+    }
+
     pub(super) fn cluster_id(&self) -> &str {
         &self.cluster_id
     }

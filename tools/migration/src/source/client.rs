@@ -13,7 +13,7 @@ use thalweg_protocol::{BrokerId, ClusterId, Offset, PartitionIndex};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use super::access::{self, Described, Visibility};
+use super::access::{self, Described, Protection, Visibility};
 use super::brokers::Brokers;
 use super::error::SourceError;
 use super::fetcher::Fetcher;
@@ -188,6 +188,10 @@ impl Source {
 
     pub async fn acls(&self) -> Result<Described<Acl>, SourceError> {
         access::acls(&self.brokers).await
+    }
+
+    pub(crate) fn protection(&self) -> BoxFuture<'_, Result<Protection, SourceError>> {
+        Box::pin(access::protection(&self.brokers))
     }
 
     /// Fails as unsupported before Kafka 2.6.

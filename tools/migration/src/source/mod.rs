@@ -25,7 +25,7 @@ mod topics;
 mod views;
 
 pub use access::Described;
-pub(crate) use access::{UNUSED_NAME, Visibility};
+pub(crate) use access::{Protection, UNUSED_NAME, Visibility};
 pub use client::Source;
 pub use error::{SourceError, SourceErrorKind};
 pub use fetcher::{Fetch, FetchPosition, Fetched, Fetcher};

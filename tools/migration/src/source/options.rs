@@ -70,6 +70,11 @@ impl SourceOptions {
         })
     }
 
+    /// Whether a connection logs in, with SASL or with a certificate.
+    pub(super) fn has_login(&self) -> bool {
+        self.credentials.is_some() || self.tls.as_ref().is_some_and(Tls::has_client_certificate)
+    }
+
     /// Sentences that the user should see once.
     pub fn warnings(&self) -> &[String] {
         &self.warnings

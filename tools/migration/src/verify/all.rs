@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use futures_util::future::{LocalBoxFuture, try_join_all};
 use thalweg_client::{Admin, Offset, TopicId};
 use thalweg_operations::Failure;
-use thalweg_verdicts::{Finding, Ruling, Verdict};
+use thalweg_verdicts::{Finding, Verdict};
 
 use super::groups::GroupComparison;
 use super::records::{compare_partition, find_divergence};
@@ -81,10 +81,12 @@ struct Verification<'a> {
     mirrors: BTreeMap<String, TopicId>,
 }
 
+/// `accepted` has the codes that do not keep the clusters from counting as equal.
 pub fn verify<'a>(
     admin: &'a Admin,
     source: &'a Source,
     scope: &'a Scope,
+    accepted: &'a [&'a str],
     progress: &'a VerifyProgress,
 ) -> LocalBoxFuture<'a, Result<Verified, Failure>> {
     Box::pin(async move {
@@ -102,9 +104,7 @@ pub fn verify<'a>(
             Err(End::Different(difference)) => verification.result.verdict.add(difference),
             Err(End::Failed(failure)) => return Err(failure),
         }
-        let VerifiedPart { equal, verdict } = verification.result;
-        let Ruling { refusals, warnings, codes } = verdict.rule(&[]);
-        Ok(Verified { notes: warnings, difference: refusals.into_iter().next(), codes, ..equal })
+        Ok(verification.result.conclude(accepted))
     })
 }
 

@@ -22,6 +22,7 @@ use super::verdict::{
 };
 use crate::audit::{Jobs, find_hidden};
 use crate::compare::{ComparedPartition, Logs};
+use crate::exposure::Exposure;
 use crate::inventory::{Inventory, InventoryAction, TargetTopicRole, of_source};
 use crate::mirrors::partition;
 use crate::options::NamePattern;
@@ -35,6 +36,8 @@ pub struct WayBack<'a> {
     admin: &'a Admin,
     source: &'a Source,
     wanted: WantedTopics,
+    /// The codes and the options that accept findings.
+    given: Vec<&'static str>,
     inventory: Inventory,
     read_bytes: AtomicU64,
 }
@@ -44,19 +47,20 @@ impl<'a> WayBack<'a> {
         admin: &'a Admin,
         source: &'a Source,
         wanted: WantedTopics,
+        given: Vec<&'static str>,
     ) -> LocalBoxFuture<'a, Result<Self, Failure>> {
         Box::pin(async move {
             let inventory = Inventory::take(admin, source).await?;
             check_rights(admin, &inventory, &wanted).await?;
-            Ok(Self { admin, source, wanted, inventory, read_bytes: AtomicU64::new(0) })
+            Ok(Self { admin, source, wanted, given, inventory, read_bytes: AtomicU64::new(0) })
         })
     }
 
-    /// Fails if a cluster may hide anything from its user, unless forced. Returns warnings.
-    pub fn check_lists(&self, is_forced: bool) -> LocalBoxFuture<'_, Result<Ruling, Failure>> {
+    /// Fails if a cluster may hide anything from its user. Returns warnings.
+    pub fn check_lists(&self) -> LocalBoxFuture<'_, Result<Ruling, Failure>> {
         Box::pin(async move {
             let hidden = find_hidden(self.admin, self.source).await?;
-            accept(&judge_lists(&hidden), is_forced)
+            accept(&judge_lists(&hidden), &self.given)
         })
     }
 
@@ -95,12 +99,12 @@ impl<'a> WayBack<'a> {
         })
     }
 
-    /// Warnings about topics that are deleted here, or set up differently in the source.
-    pub fn topic_warnings<'b>(
+    /// The ruling on topics that are deleted here, or set up differently in the source.
+    pub fn rule_on_topics<'b>(
         &'b self,
         partitions: &'b [Returning],
     ) -> LocalBoxFuture<'b, Result<Ruling, Failure>> {
-        Box::pin(async move { Ok(self.judge_topics(partitions).await?.rule(&[])) })
+        Box::pin(async move { Ok(self.judge_topics(partitions).await?.rule(&self.given)) })
     }
 
     async fn judge_topics(&self, partitions: &[Returning]) -> Result<Verdict, Failure> {
@@ -120,19 +124,19 @@ impl<'a> WayBack<'a> {
         Ok(verdict)
     }
 
-    /// Fails if the source has records that the groups here have not got, and would skip there.
-    /// Returns warnings.
+    /// Fails if the source would lose or expose records, or has records that the groups here have
+    /// not got, and would skip there. Returns warnings.
     pub fn check_start<'b>(
         &'b self,
         partitions: &'b [Returning],
-        is_forced: bool,
     ) -> LocalBoxFuture<'b, Result<Ruling, Failure>> {
         Box::pin(async move {
             let mut verdict = self.judge_topics(partitions).await?;
+            verdict.extend(Exposure::read(self.admin, self.source).await?.of_way_back());
             for returning in partitions {
                 verdict.extend(judge_start(&self.bounds(returning).await?));
             }
-            accept(&verdict, is_forced)
+            accept(&verdict, &self.given)
         })
     }
 
@@ -195,7 +199,8 @@ impl<'a> WayBack<'a> {
         Box::pin(async move {
             let bounds = self.bounds(&returning).await?;
             let comparison = self.compare_for(&bounds, Offset::ZERO).await?;
-            let Ruling { refusals, warnings, codes } = judge_copies(&bounds, &comparison).rule(&[]);
+            let Ruling { refusals, warnings, codes } =
+                judge_copies(&bounds, &comparison).rule(&self.given);
             Ok(Returned {
                 partition: returning,
                 records: comparison.found.records,
@@ -254,11 +259,10 @@ impl<'a> WayBack<'a> {
     }
 
     /// The positions of a group, and warnings. Fails while the group runs, or the source lacks its
-    /// records; unless forced, also if the group may skip or repeat records.
+    /// records; unless that is accepted, also if the group may skip or repeat records.
     pub fn positions<'b>(
         &'b self,
         group: &'b str,
-        is_forced: bool,
     ) -> LocalBoxFuture<'b, Result<PositionsWithWarnings, Failure>> {
         Box::pin(async move {
             let described = self.admin.describe_group(group).await?;
@@ -266,7 +270,7 @@ impl<'a> WayBack<'a> {
                 return Err(conflict(format!("group {group} has members here; stop them first")));
             }
             let (positions, verdict) = Box::pin(self.find_positions(group)).await?;
-            let ruling = verdict.rule(given(is_forced));
+            let ruling = verdict.rule(&self.given);
             if ruling.refusals.is_empty() {
                 return Ok((positions, ruling));
             }
@@ -274,7 +278,7 @@ impl<'a> WayBack<'a> {
                 "group {group} gets no positions:\n  {}",
                 [ruling.refusals, ruling.warnings].concat().join("\n  ")
             ))
-            .with_hint("--force prints them anyway")
+            .with_hint("--accept CODE accepts the refusal with that code in brackets")
             .with_codes(ruling.codes))
         })
     }
@@ -298,7 +302,7 @@ impl<'a> WayBack<'a> {
                 let bounds = self.bounds(&returning).await?;
                 let comparison = Box::pin(self.compare_for(&bounds, ours.offset)).await?;
                 let copies = judge_copies(&bounds, &comparison);
-                drop(accept(&copies, false)?);
+                drop(accept(&copies, &self.given)?);
                 verdict.extend(judge_group(&bounds, &comparison));
                 verdict.extend(copies);
                 position = comparison.position(&bounds);
@@ -351,13 +355,9 @@ fn conflict(text: String) -> Failure {
     Failure::new(FailureKind::Conflict, text)
 }
 
-const fn given(is_forced: bool) -> &'static [&'static str] {
-    if is_forced { &["--force"] } else { &[] }
-}
-
 /// Returns the warnings, or fails with the refusals.
-fn accept(verdict: &Verdict, is_forced: bool) -> Result<Ruling, Failure> {
-    let ruling = verdict.rule(given(is_forced));
+fn accept(verdict: &Verdict, given: &[&str]) -> Result<Ruling, Failure> {
+    let ruling = verdict.rule(given);
     if ruling.refusals.is_empty() {
         Ok(ruling)
     } else {

@@ -58,11 +58,26 @@ pub(super) fn judge_setup(
             && let Some(here) = setting(ours, name)
             && here.split(',').collect::<BTreeSet<_>>() != parts
         {
-            let finding = about_topic(way_back::CLEANUP_DIFFERS, topic).with("setting", name);
+            let is_safe = source_keeps_more(name, here, there);
+            let code =
+                if is_safe { way_back::SOURCE_KEEPS_MORE } else { way_back::CLEANUP_DIFFERS };
+            let finding = about_topic(code, topic).with("setting", name);
             verdict.add(finding.with("here", here).with("there", there));
         }
     }
     verdict
+}
+
+/// Whether the source's value of a setting deletes no record that the value here keeps.
+fn source_keeps_more(setting: &str, here: &str, there: &str) -> bool {
+    if setting == "cleanup.policy" {
+        return there.split(',').all(|policy| here.split(',').any(|own| own == policy));
+    }
+    match (here.parse::<i64>(), there.parse::<i64>()) {
+        (_, Ok(..0)) => true,
+        (Ok(here @ 0..), Ok(there)) => there >= here,
+        _ => false,
+    }
 }
 
 /// The findings that follow from the starts and ends of both logs.

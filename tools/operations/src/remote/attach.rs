@@ -33,6 +33,8 @@ pub struct AttachOptions<'a> {
     pub discard_local: bool,
     /// Whether the disks may lose records whose objects were not read in time.
     pub accept_unread: bool,
+    /// The codes that the user has accepted.
+    pub accepted: &'static [&'static str],
     /// Whether the effect is only computed.
     pub dry_run: bool,
 }
@@ -54,8 +56,8 @@ pub struct Attachment {
     pub created_topics: Vec<String>,
     /// The topics of the catalog that this cluster has deleted.
     pub skipped_topics: Vec<String>,
-    /// With `--discard-local`: this cluster may lose its own records from `start` and below `end`,
-    /// and its later records.
+    /// Once `replaced` is accepted: this cluster may lose its own records from `start` and below
+    /// `end`, and its later records.
     pub replaced: Vec<ReplacedRecords>,
     /// The offsets of groups and queues that go back to the first replaced record.
     pub moved_offsets: Vec<MovedOffset>,
@@ -116,9 +118,9 @@ pub struct ReplacedRecords {
 }
 
 pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachment, Failure> {
-    let AttachOptions { take_over, discard_local, dry_run, .. } = options;
+    let AttachOptions { take_over, discard_local, accepted, dry_run, .. } = options;
     let mut verdict = Verdict::default();
-    let (effect, moved_offsets) = if discard_local {
+    let (effect, moved_offsets) = if discard_local || codes::REPLACED.is_accepted(accepted) {
         Box::pin(attach_with_rewind(admin, options, &mut verdict)).await?
     } else {
         (request(admin, options).await?, Vec::new())
@@ -142,8 +144,8 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
     });
     let trashed = if effect.is_changed { trash::names(admin).await } else { None };
     verdict.extend(judge_topics(lacks_schemas, trashed));
-    // The broker has ruled on all findings that can refuse the attach.
-    let mut ruling = verdict.rule(&[]);
+    // The findings that were known before the attach have had their ruling.
+    let mut ruling = verdict.report();
     ruling.codes.extend(effect.warnings.iter().flat_map(|it| codes_of_attach(it)));
     Ok(Attachment {
         dry_run,
@@ -178,7 +180,8 @@ async fn request(admin: &Admin, options: AttachOptions<'_>) -> Result<RemoteAtta
         .take_over(options.take_over)
         .ignore_catalog(options.ignore_catalog)
         .discard_local(options.discard_local)
-        .accept_unread(options.accept_unread);
+        .accept_unread(options.accept_unread)
+        .accept(options.accepted);
     let effect = match (options.catalog, options.dry_run) {
         (None, true) => admin.validate_attach(how).await,
         (None, false) => admin.attach_remote(how).await,
@@ -192,7 +195,7 @@ async fn request(admin: &Admin, options: AttachOptions<'_>) -> Result<RemoteAtta
 }
 
 /// Moves the groups back first, so that an interruption can repeat records, but never skips any.
-/// Adds the groups that stay to `verdict`.
+/// Refuses the attach if a group stays, unless its code is accepted; then adds it to `verdict`.
 async fn attach_with_rewind(
     admin: &Admin,
     options: AttachOptions<'_>,
@@ -201,11 +204,13 @@ async fn attach_with_rewind(
     let plan = request(admin, AttachOptions { dry_run: true, ..options }).await?;
     let planned_starts = replaced_starts(&plan);
     let mut rewind = Rewind::plan(admin, &planned_starts, &plan).await;
+    rewind.require_accepted(options.accepted)?;
     if options.dry_run {
         verdict.extend(rewind.verdict);
         return Ok((plan, rewind.moves));
     }
     let mut moved = rewind.execute(admin).await;
+    rewind.require_accepted(options.accepted).map_err(|failure| interrupted(failure, &moved))?;
     let effect = request(admin, options).await.map_err(|failure| interrupted(failure, &moved))?;
     // The owner of the store may have written another catalog since the plan.
     let mut starts = replaced_starts(&effect);

@@ -1,8 +1,8 @@
 //! Moves groups and queues back to the first offset whose record an attachment of the store
 //! replaces. They would otherwise skip the new records at the offsets that they have passed.
 //!
-//! Only idle groups move, and only to proven offsets. Other groups get a warning, and never stop
-//! the attachment.
+//! Only idle groups move, and only to proven offsets. Any other group refuses the attachment until
+//! its code is accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,9 +11,10 @@ use serde::Serialize;
 use thalweg_client::{Admin, ErrorCode, GroupDetails, Offset, PartitionIndex, RemoteAttachment};
 use thalweg_protocol::LeaderEpoch;
 use thalweg_verdicts::table::attach as codes;
-use thalweg_verdicts::{Code, Finding, Subject, Verdict};
+use thalweg_verdicts::{Code, Finding, Ruling, Subject, Verdict};
 
 use crate::failure::Failure;
+use crate::failure_kind::FailureKind;
 use crate::groups::{self, Offsets};
 use crate::values;
 
@@ -183,6 +184,16 @@ impl Rewind {
         rewind
     }
 
+    /// Fails if a group would skip records, unless its code is `accepted`.
+    pub(super) fn require_accepted(&self, accepted: &[&str]) -> Result<(), Failure> {
+        let Ruling { refusals, codes, .. } = self.verdict.rule(accepted);
+        if refusals.is_empty() {
+            return Ok(());
+        }
+        let text = format!("the store is not attached:\n  {}", refusals.join("\n  "));
+        Err(Failure::new(FailureKind::Conflict, text).with_codes(codes))
+    }
+
     /// Returns the completed moves, and adds findings for the other moves.
     pub(super) async fn execute(&mut self, admin: &Admin) -> Vec<MovedOffset> {
         let mut by_group: BTreeMap<String, Vec<MovedOffset>> = BTreeMap::new();
@@ -272,6 +283,8 @@ mod tests {
             let rewind = decide(reader, committed, is_active, is_proven);
             assert_eq!(rewind.moves.len(), moves);
             assert_eq!(rewind.verdict.codes(), Vec::from_iter(code));
+            assert_eq!(rewind.require_accepted(&[]).is_err(), code.is_some());
+            rewind.require_accepted(&["active-group", "estimated-start"]).unwrap();
         }
     }
 

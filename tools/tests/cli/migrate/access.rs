@@ -7,8 +7,8 @@ use crate::cli::access::{ADMIN_PASSWORD, Secured};
 
 const FROM: &str = "--from-config source.properties --timeout 1m";
 
-/// Writes the file with which the target's commands log in at the source.
-fn log_in(source: &Secured, target: &Secured, user: &str, password: &str) {
+/// The content of a file for `--from-config`.
+pub(super) fn login_file(source: &Secured, user: &str, password: &str) -> String {
     let address = &source.broker.address;
     let authority = source.path("ca.pem");
     let lines = [
@@ -16,7 +16,12 @@ fn log_in(source: &Secured, target: &Secured, user: &str, password: &str) {
         format!("ssl.ca.location={}\nsasl.mechanism=SCRAM-SHA-512", authority.display()),
         format!("sasl.username={user}\nsasl.password={password}\n"),
     ];
-    target.write("source.properties", lines.join("\n"));
+    lines.join("\n")
+}
+
+/// Writes the file with which the target's commands log in at the source.
+fn log_in(source: &Secured, target: &Secured, user: &str, password: &str) {
+    target.write("source.properties", login_file(source, user, password));
 }
 
 fn start() -> (Secured, Secured) {
@@ -147,7 +152,9 @@ fn hidden_topics_are_not_taken_for_absent() {
     for (user, note) in [("narrow", "may not describe all topics"), ("denied", "such as secret")] {
         let password = std::fs::read_to_string(source.path(&format!("{user}.password"))).unwrap();
         log_in(&source, &target, user, password.trim());
-        for command in ["--once", "verify"] {
+        target.run(&format!("migrate --once --skip acls,quotas {FROM}")).good();
+        target.run(&format!("migrate verify --skip acls,quotas {FROM}")).failed(1, &[note]);
+        for command in ["--once", "verify --accept hidden"] {
             let ran = target.run(&format!("migrate {command} --skip acls,quotas {FROM}")).good();
             assert!(ran.stdout.contains(note), "{ran:?}");
         }
@@ -197,13 +204,15 @@ fn hidden_groups_are_not_taken_for_absent() {
     };
     switch_to("denied");
     let note = "may not describe groups such as mail";
-    for command in ["--once", "verify", "promote orders --yes"] {
+    target.run(&format!("migrate --once {FROM}")).good();
+    target.run(&format!("migrate promote orders --yes {FROM}")).failed(1, &["--accept hidden"]);
+    for command in ["--once", "verify --accept hidden", "promote orders --yes --accept hidden"] {
         let ran = target.run(&format!("migrate {command} {FROM}")).good();
         assert!(ran.stdout.contains(note) || ran.stderr.contains(note), "{ran:?}");
     }
     source.run("produce orders").good();
     let rescue = format!("migrate rescue orders --yes {FROM}");
-    target.run(&rescue).failed(1, &[note, "--force"]);
+    target.run(&rescue).failed(1, &[note, "--accept CODE"]);
     switch_to("weak");
     target.run(&rescue).failed(1, &["may not list the ACLs"]);
     log_in(&source, &target, "admin", ADMIN_PASSWORD);

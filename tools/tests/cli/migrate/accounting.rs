@@ -41,7 +41,7 @@ fn reserved_topic_is_named_and_can_be_copied() {
     let pair = with_orders();
     run(&pair.source, "topic create _confluent-ksql -p 1").good();
     produce(&pair.source, "_confluent-ksql", "CREATE STREAM\n").good();
-    for command in ["--dry-run", "--once", "verify"] {
+    for command in ["--dry-run", "--once", "verify --accept reserved-name"] {
         let ran = pair.migrate(command).good();
         assert!((ran.stdout + &ran.stderr).contains("_confluent-ksql is not copied"), "{command}");
     }

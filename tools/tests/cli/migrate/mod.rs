@@ -2,6 +2,7 @@
 //! a following copier, bad input, sources that contradict their mirrors, rights, tiered mirrors and
 //! schemas.
 
+mod acceptance;
 mod access;
 mod accounting;
 mod cut_over;

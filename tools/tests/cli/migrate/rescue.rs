@@ -257,7 +257,7 @@ fn overtaken_rescue(pair: &Pair, arguments: &str, lines: &str) -> String {
     let admin = client.admin();
     let from = SourceOptions::load(Some(&pair.source.address), None, None).unwrap();
     let source = runtime.block_on(Source::connect(from)).unwrap();
-    let options = RescueOptions { is_dry_run: false, is_forced: false, skips: BTreeMap::new() };
+    let options = RescueOptions { is_dry_run: false, given: Vec::new(), skips: BTreeMap::new() };
     let mut confirm = |_: &Rescued| {
         produce(&pair.target, arguments, lines).good();
         Ok::<(), Failure>(())

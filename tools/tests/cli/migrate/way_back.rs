@@ -87,7 +87,7 @@ fn compacted_topics_must_agree_in_all_keys() {
     for broker in [&pair.target, &pair.source] {
         produce(broker, "users --format key", "gone\nchanged\n").good();
     }
-    pair.migrate("back check").good();
+    pair.migrate("back check --accept cleanup-differs").good();
 }
 
 #[test]
@@ -107,7 +107,9 @@ fn changes_in_the_source_are_named_on_the_way_back() {
     let texts = ["read them twice", "begins at offset 2", "has reached offset 3"];
     pair.migrate("back group billing").failed(1, &texts);
     pair.migrate("back group billing --force").failed(0, &texts);
-    pair.migrate("back starts --force").failed(0, &["more partitions", "does not bring them back"]);
+    pair.migrate("back starts --force").failed(1, &["add --accept more-partitions"]);
+    pair.migrate("back starts --accept more-partitions,records-only-there")
+        .failed(0, &["more partitions", "does not bring them back"]);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use thalweg_client::Client;
+use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, until_blocking};
 use thalweg_operations::queues::{Redrive, RedriveProgress, RedriveRequest};
 use thalweg_operations::{FailureKind, MemoryBudget};
@@ -66,11 +67,38 @@ fn letters_from_before_a_reset_need_force() {
     assert_eq!(finish(&broker, 1), [0]);
     run(&broker, "group reset mail --to-latest --execute").good();
     let refused = run(&broker, "queue redrive mail --all");
-    assert!(refused.stdout.contains("`--force` accepts that risk for 0/0"), "{}", refused.stdout);
+    assert!(
+        refused.stdout.contains("`--accept forgotten` takes that risk for 0/0"),
+        "{}",
+        refused.stdout
+    );
+    run(&broker, "queue redrive mail --all --accept rescued").failed(1, &["cannot be redriven"]);
     assert_eq!(receive(&broker, "wait=0"), [] as [Value; 0]);
-    assert_eq!(redrive(&broker, "0/1 --force"), (1, 0));
+    assert_eq!(redrive(&broker, "0/1 --accept forgotten"), (1, 0));
     assert_eq!(finish(&broker, 1), [1]);
     assert_eq!(redrive(&broker, "0/1 --force"), (0, 1));
+    assert_eq!(redrive(&broker, "0/0 --force"), (1, 0));
+}
+
+#[test]
+fn http_and_the_console_accept_a_code() {
+    let (_folder, broker) = with_dead_jobs(2);
+    run(&broker, "group reset mail --to-latest --execute").good();
+    let http = Http::of(&broker);
+    let post = |code: &str| {
+        let body = json!({ "letters": ["0/0"], "accept": [code] });
+        http.post("/v1/queues/mail/redrive", "application/json", body.to_string())
+    };
+    post("gone").failed(400, &["forgotten, rescued"]);
+    assert_eq!(post("forgotten").good().json()["redriven"], 1);
+    assert_eq!(finish(&broker, 1), [0]);
+
+    let letter = ("letters", "0/1");
+    http.form("/groups/mail/redrive", &[letter])
+        .failed(409, &["name=\"accept\" value=\"forgotten\""]);
+    assert_eq!(receive(&broker, "wait=0"), [] as [Value; 0]);
+    http.form("/groups/mail/redrive", &[letter, ("accept", "forgotten")]).good();
+    assert_eq!(finish(&broker, 1), [1]);
 }
 
 #[test]

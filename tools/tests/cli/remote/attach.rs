@@ -9,6 +9,7 @@ use thalweg_harness::{Broker, copy_folder, thalweg, until_blocking};
 use thalweg_launcher::process::Process;
 
 use super::{CREATE, Site, await_status, check_fields, children, json, produce, run, store};
+use crate::cli::access::Secured;
 use crate::cli::groups::worker::Worker;
 
 /// Starts a new cluster from a data folder.
@@ -59,6 +60,53 @@ fn attach_keeps_the_last_copy_of_a_record() {
     await_refusal(&older, &refusal);
     std::fs::remove_file(&first).unwrap();
     await_refusal(&older, &refusal);
+}
+
+#[test]
+fn take_over_abandons_objects_only_if_that_is_accepted() {
+    let site = Site::new();
+    let mut original = site.broker("original");
+    run(&original, CREATE).good();
+    store(&original, "one");
+    let catalogs = || children(&site.path("store/catalog"));
+    let older = catalogs().into_iter().max().unwrap();
+    store(&original, "two");
+    original.kill();
+    let before = catalogs();
+
+    let next = site.broker("next");
+    let name = older.file_name().unwrap().display();
+    let take_over = format!("remote attach --take-over --yes --timeout 1min --catalog {name}");
+    run(&next, &format!("{take_over} --discard-local"))
+        .failed(1, &["history:0 from offset 1 to 1", "add --accept abandoned"]);
+    assert_eq!((json(&next, "topic list"), catalogs()), (json!([]), before));
+    run(&next, &format!("{take_over} --accept abandoned")).good();
+    assert_eq!(run(&next, "consume history --timeout 1min").good().stdout, "one\n");
+}
+
+#[test]
+fn open_cluster_attaches_a_protected_store_only_if_accepted() {
+    let site = Site::new();
+    let url = format!("tiering.url=file://{}", site.path("store").display());
+    let settings = [&url, "tiering.upload_delay_ms=0", "tiering.interval_ms=50ms"];
+    let secure = ["tls.mode=required", "access.mode=enforce"];
+    let settings: Vec<_> = settings.into_iter().chain(secure).map(str::to_owned).collect();
+    let original = Secured::start_with(&settings);
+    original.run(CREATE).good();
+    original.add("billing", "--read history");
+    original.run("produce history").good();
+    until_blocking("the catalog lists the record", || {
+        let described = original.run("topic describe history --output json").good().json();
+        described["partitions"][0]["saved_end"] == 1
+    });
+
+    Secured::start_with(&settings).run("remote attach --yes --timeout 1min").good();
+    let open = site.broker("open");
+    let attach = "remote attach --yes --timeout 1min";
+    run(&open, &format!("{attach} --discard-local")).failed(1, &["add --accept target-open"]);
+    assert_eq!(json(&open, "topic list"), json!([]));
+    run(&open, &format!("{attach} --accept target-open")).good();
+    assert_eq!(run(&open, "consume history --timeout 1min").good().stdout, "hello\n");
 }
 
 #[test]
@@ -128,7 +176,7 @@ fn attach_names_settings_and_revives_no_consent() {
 }
 
 #[test]
-fn attach_warns_of_active_groups_and_moves_idle_groups() {
+fn active_group_refuses_the_attach_and_idle_groups_move() {
     let site = Site::new();
     let original = site.broker("original");
     run(&original, CREATE).good();
@@ -144,9 +192,13 @@ fn attach_warns_of_active_groups_and_moves_idle_groups() {
     let remedy = "group reset busy --topic history:0 --to-offset 1 --execute";
     until_blocking("the member reads", || run(&drill, dry_run).stderr.contains(remedy));
 
-    run(&drill, "remote attach --discard-local").failed(2, &[remedy, "it has active members"]);
+    run(&drill, "remote attach --discard-local --yes")
+        .failed(1, &[remedy, "--accept active-group"]);
+    assert_eq!(json(&drill, "group describe ahead")["partitions"][0]["committed"], 2);
+    let accepting = "remote attach --accept replaced,skipping-consumers --accept active-group";
+    run(&drill, accepting).failed(2, &[remedy, "it has active members"]);
     assert_eq!(run(&drill, "consume history").good().stdout, "one\ndrill\n");
-    let attached = run(&drill, "remote attach --discard-local --yes").good();
+    let attached = run(&drill, &format!("{accepting} --yes")).good();
     assert!(attached.stderr.contains(remedy), "{attached:?}");
     assert!(attached.stdout.contains("offset: ahead in history:0 from 2 to 1."), "{attached:?}");
 }

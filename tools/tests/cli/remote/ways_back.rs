@@ -19,6 +19,7 @@ use crate::cli::transactions::OpenProduce;
 use crate::cli::web::tasks::problems::damage;
 
 const TAKE_OVER: &str = "remote attach --take-over --yes";
+const ABANDONING: &str = "remote attach --take-over --yes --accept abandoned";
 const NO_HOLD: &str = "tiering.take_over_hold_ms=0";
 
 /// A prefix in a bucket, and folders for the clusters that use it.
@@ -391,7 +392,8 @@ fn objects_of_an_abandoned_history_replace_no_lost_objects() {
         site.set_object(&key, Some(bytes));
     }
     let mut second = site.broker("second", &[]);
-    assert_eq!(hidden(&json(&second, TAKE_OVER)), [json!([2, 3, "abandoned"])]);
+    run(&second, TAKE_OVER).failed(1, &["add --accept abandoned"]);
+    assert_eq!(hidden(&json(&second, ABANDONING)), [json!([2, 3, "abandoned"])]);
     store(&second, 2..4);
     second.kill();
     for key in site.objects().iter().filter(|key| !abandoned.contains(key)) {
@@ -437,7 +439,8 @@ fn store_without_its_schemas_is_reported() {
     }
     let next = site.broker("next", &[]);
     add_schema(&next, "names-value", "string");
-    run(&next, "remote attach --take-over").failed(2, &["had schemas, but the store has none"]);
+    run(&next, TAKE_OVER).failed(1, &["had schemas, but the store has none"]);
+    run(&next, &format!("{TAKE_OVER} --accept other-schemas")).good();
 }
 
 #[test]
@@ -455,13 +458,13 @@ fn chosen_catalog_gets_the_schemas_of_its_own_cluster() {
     let mut other = site.broker("other", &[]);
     add_schema(&other, "events-value", "long");
     run(&other, CREATE).good();
-    run(&other, &format!("{TAKE_OVER} --ignore-catalog --discard-local")).good();
+    run(&other, &format!("{ABANDONING} --ignore-catalog --discard-local")).good();
     store(&other, 0..1);
     other.kill();
     site.set_object(&copy, None);
 
     let next = site.broker("next", &[]);
-    let attached = json(&next, &format!("{TAKE_OVER} --catalog {catalog}"));
+    let attached = json(&next, &format!("{ABANDONING} --catalog {catalog}"));
     assert!(attached["warnings"].to_string().contains(&copy), "{attached}");
     assert!(run(&next, "schema show events-value").good().stdout.contains("\"int\""));
 }
@@ -545,7 +548,7 @@ fn older_catalog_replaces_a_damaged_catalog() {
     assert!(catalogs()[0]["problem"].is_string());
     run(&next, TAKE_OVER).failed(1, &["--catalog"]);
     run(&next, &format!("{TAKE_OVER} --ignore-catalog")).failed(1, &["would give up all records"]);
-    run(&next, &format!("{TAKE_OVER} --catalog {}", name(1))).good();
+    run(&next, &format!("{ABANDONING} --catalog {}", name(1))).good();
     assert_eq!(values(&next), "01234");
     let found = run(&next, "remote verify").failed(1, &[]).stdout;
     assert!(found.contains("catalogs: 1 damaged"), "{found}");

@@ -21,7 +21,7 @@ use thalweg_cluster::request::AttachStore;
 use thalweg_cluster::{AttachOrder, Attachment, CatalogName, Refusal, rule_on_attach};
 use thalweg_protocol::native::{AttachRemoteRequest, AttachRemoteResponse, HiddenRecords};
 use thalweg_tiering::{ObjectRange, Store, StoreErrorKind};
-use thalweg_verdicts::table::attach::ACCEPT_UNREAD;
+use thalweg_verdicts::table::attach as codes;
 use tokio::time::Instant;
 
 use self::collect::Collector;
@@ -49,22 +49,16 @@ impl Call for AttachRemoteRequest {
             let timeout = context.timeout;
             let objects = objects(&services)?;
             let began = Instant::now();
-            let order = in_time(timeout, read_order(&**objects.store(), &self)).await?;
-            let mut given_options = order.given_options();
-            given_options.extend(accept_unread.then_some(ACCEPT_UNREAD));
-            let collector = Collector {
-                services: &services,
-                objects,
-                given_options,
-                validate_only,
-                timeout,
-                began,
-            };
+            let given = given(&self);
+            let order = in_time(timeout, read_order(&**objects.store(), &self, &given)).await?;
+            let collector =
+                Collector { services: &services, objects, given, validate_only, timeout, began };
             let source = order.chosen.as_ref().or(order.newest.as_ref());
             let detail = format!(
                 "attach the store at catalog {} with take_over={take_over}, ignore_catalog={ignore_catalog}, \
-                 discard_local={discard_local}, accept_unread={accept_unread}",
+                 discard_local={discard_local}, accept_unread={accept_unread}, accepted={:?}",
                 source.map_or_else(|| "none".to_owned(), |(name, _)| name.to_string()),
+                accepted_codes(&self).collect::<Vec<_>>(),
             );
             let mut audited =
                 AuditedChanges::begin(&context, validate_only, [Intent::on_cluster(detail)]);
@@ -82,11 +76,37 @@ impl Call for AttachRemoteRequest {
     }
 }
 
+fn accepted_codes(request: &AttachRemoteRequest) -> impl Iterator<Item = &'static str> {
+    let names = codes::ALL.iter().map(|code| code.name);
+    names.filter(|name| request.accepted.iter().any(|accepted| accepted == name))
+}
+
+/// The codes and the options of the request that accept findings.
+fn given(request: &AttachRemoteRequest) -> Vec<&'static str> {
+    let options = [
+        request.discard_local.then_some(codes::DISCARD_LOCAL),
+        request.accept_unread.then_some(codes::ACCEPT_UNREAD),
+    ];
+    accepted_codes(request).chain(options.into_iter().flatten()).collect()
+}
+
+/// The controller has one switch for the losses that it finds. With an adopted catalog, this
+/// broker finds them, too, and has ruled on each before the controller acts.
+fn discards_local(ignore_catalog: bool, given: &[&str]) -> bool {
+    if ignore_catalog {
+        return codes::IGNORED_STORE.is_accepted(given);
+    }
+    let losses = [codes::REPLACED, codes::WRITABLE, codes::DELETED_TOPIC];
+    losses.iter().any(|code| code.is_accepted(given))
+}
+
 async fn read_order(
     store: &dyn Store,
     request: &AttachRemoteRequest,
+    given: &[&str],
 ) -> Result<AttachOrder, Failure> {
-    let AttachRemoteRequest { take_over, ignore_catalog, discard_local, .. } = *request;
+    let AttachRemoteRequest { take_over, ignore_catalog, .. } = *request;
+    let discard_local = discards_local(ignore_catalog, given);
     let mut order =
         AttachOrder { take_over, ignore_catalog, discard_local, ..AttachOrder::default() };
     let chosen = request.catalog.as_deref().map(catalog_name).transpose()?;
@@ -128,7 +148,7 @@ async fn attach(
     let facts = Box::pin(collector.collect(&order, plan)).await?;
 
     let Assessment { verdict, replaced, hidden } = assess(&facts);
-    let warnings = rule_on_attach(&verdict, &collector.given_options)?;
+    let warnings = rule_on_attach(&verdict, &collector.given)?;
 
     let hold = services.config.tiering.take_over_hold_ms.duration();
     let hold_ms = if order.take_over { millis(hold) } else { 0 };

@@ -36,7 +36,7 @@ fn each_topic_without_a_mirror_is_named() {
     assert_codes(uncopied(&inventory, &Scope::default()), &[]);
     add_promoted(&mut inventory, "deleted", &[3]);
     inventory.targets.remove("deleted");
-    for name in ["new", "own", "_confluent-ksql"] {
+    for name in ["new", "own", "_confluent-ksql", "_confluent-metrics"] {
         add_source(&mut inventory, name, 1);
     }
     inventory.targets.insert("own".to_owned(), (topic_id(), TargetTopicRole::Own));
@@ -47,6 +47,7 @@ fn each_topic_without_a_mirror_is_named() {
             verify::NO_MIRROR,
             verify::NAME_TAKEN,
             verify::RESERVED_NAME,
+            verify::VENDOR_TOPIC,
         ],
     );
 }

@@ -47,7 +47,7 @@ fn assert_codes(verdict: &Verdict, expected: &[&Code]) {
 fn check(pair: &Pair, expected: &[&Code]) -> Vec<String> {
     let verdict = judge(&pair.facts().unwrap());
     assert_codes(&verdict, expected);
-    verdict.rule(&["--force"]).warnings
+    verdict.report().warnings
 }
 
 /// Changes the facts of a healthy rescue.

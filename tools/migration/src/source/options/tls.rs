@@ -75,6 +75,10 @@ impl Material {
 }
 
 impl Tls {
+    pub(super) const fn has_client_certificate(&self) -> bool {
+        self.certificates.is_some()
+    }
+
     pub(super) fn take(properties: &mut Properties) -> Result<Self, OptionsError> {
         if let Some(restriction) = properties.take(&RESTRICTIONS) {
             return Err(restriction.error("is not supported; remove it from a copy of the file"));

@@ -66,6 +66,22 @@ fn changes_of_a_topic_are_named() {
 }
 
 #[test]
+fn only_a_source_that_keeps_less_refuses() {
+    for (key, here, there, code) in [
+        ("retention.ms", "-1", "1000", way_back::CLEANUP_DIFFERS),
+        ("retention.bytes", "2000", "1000", way_back::CLEANUP_DIFFERS),
+        ("cleanup.policy", "compact", "delete", way_back::CLEANUP_DIFFERS),
+        ("retention.ms", "1000", "-1", way_back::SOURCE_KEEPS_MORE),
+        ("retention.ms", "1000", "2000", way_back::SOURCE_KEEPS_MORE),
+        ("cleanup.policy", "compact,delete", "compact", way_back::SOURCE_KEEPS_MORE),
+    ] {
+        let ours = described_topic(1, &[(key, here)]);
+        let settings = Ok(vec![own_setting(key, there)]);
+        assert_codes(judge_setup(&source_topic("orders", 1), settings, &ours), &[code]);
+    }
+}
+
+#[test]
 fn start_names_offsets_that_only_one_log_has() {
     let judge = |change: fn(&mut Clusters)| {
         let mut clusters = Clusters::new(&[5, 6], &[]);

@@ -9,6 +9,8 @@ use serde::Deserialize;
 use thalweg_client::{
     Admin, Client, ConsumedRecord, JobOutcome, Offset, OffsetQuery, PartitionRange, TopicId,
 };
+use thalweg_verdicts::shortened_list;
+use thalweg_verdicts::table::redrive as codes;
 
 use super::ledger::Ledger;
 use super::plan::LetterSummary;
@@ -42,6 +44,10 @@ pub struct RedriveRequest {
     /// Also the letters of which the queue no longer knows whether they were redriven.
     #[serde(default)]
     pub force: bool,
+    /// The codes of the refusals to accept, such as `forgotten`. `force` accepts that code and
+    /// `rescued`.
+    #[serde(default)]
+    pub accept: Vec<String>,
 }
 
 /// The progress of reading, in offsets, or of sending, in jobs.
@@ -90,6 +96,7 @@ impl Redrive {
         progress: impl FnMut(RedriveProgress),
     ) -> Result<Self, Failure> {
         let chosen = request.ranges()?;
+        let given = request.given()?;
         let admin = client.admin();
         let sources = JobPartitions::find(&admin, group).await?;
         let topic = letter_topic(&admin, group).await?;
@@ -105,13 +112,7 @@ impl Redrive {
             let hint = format!("`thalweg queue letters {queue}` shows the newest letters");
             return Err(Failure::new(FailureKind::NotFound, text).with_hint(hint));
         }
-        let mut ledger = Ledger {
-            sources,
-            letter_topic: topic,
-            is_forced: request.force,
-            gaps,
-            ..Ledger::default()
-        };
+        let mut ledger = Ledger { sources, letter_topic: topic, given, gaps, ..Ledger::default() };
         for (source, entries) in letters.entries {
             ledger.add(source, entries, &letters.read_starts);
         }
@@ -213,7 +214,7 @@ impl Redrive {
         entries: &VecDeque<LetterSummary>,
     ) -> (JobPartition, Result<Vec<JobOutcome>, Failure>) {
         let batch = entries.iter().take(BATCH_MAX);
-        let changes: Vec<_> = batch.map(|entry| entry.change(self.ledger.is_forced)).collect();
+        let changes: Vec<_> = batch.map(|entry| entry.change(self.ledger.forces(entry))).collect();
         let group = &self.ledger.sources.group;
         let outcomes = admin.change_jobs(group, &source.topic, source.index(), changes).await;
         (source.clone(), outcomes.map_err(Failure::from))
@@ -227,6 +228,23 @@ impl Redrive {
 }
 
 impl RedriveRequest {
+    /// The names of the codes that `accept` takes.
+    pub fn acceptable() -> impl Iterator<Item = &'static str> {
+        codes::ALL.iter().filter(|code| code.is_acceptable()).map(|code| code.name)
+    }
+
+    /// The codes and the option that accept findings.
+    fn given(&self) -> Result<Vec<&'static str>, Failure> {
+        let mut given = Vec::from_iter(self.force.then_some(codes::FORCE));
+        for typed in self.accept.iter().flat_map(|list| list.split(',')) {
+            given.push(Self::acceptable().find(|name| *name == typed).ok_or_else(|| {
+                let known = shortened_list(Self::acceptable());
+                Failure::usage(format!("cannot accept the code {typed:?}; expected {known}"))
+            })?);
+        }
+        Ok(given)
+    }
+
     /// Empty for all letters.
     fn ranges(&self) -> Result<Vec<LetterRange>, Failure> {
         if self.all != self.letters.is_empty() {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use thalweg_client::{JobOutcome, Offset};
+use thalweg_verdicts::table::redrive;
 
 use super::plan::{self, LetterSummary, SkipReason};
 use crate::queues::partitions::{JobPartition, JobPartitions};
@@ -20,7 +21,8 @@ pub(super) type ByJob = BTreeSet<(Offset, RecordAddress)>;
 pub(super) struct Ledger {
     pub(super) sources: JobPartitions,
     pub(super) letter_topic: String,
-    pub(super) is_forced: bool,
+    /// The codes and the option that accept findings.
+    pub(super) given: Vec<&'static str>,
     /// False for a dry run.
     pub(super) is_executed: bool,
     /// The offsets that may have letters, and were not read.
@@ -77,6 +79,12 @@ impl Ledger {
         for entry in &entries {
             self.strand(&source, SkipReason::TopicGone, entry);
         }
+    }
+
+    /// Whether the user accepts that the job of this letter may run twice.
+    pub(super) fn forces(&self, entry: &LetterSummary) -> bool {
+        let risk = if entry.is_rescued { redrive::RESCUED } else { redrive::FORGOTTEN };
+        risk.is_accepted(&self.given)
     }
 
     /// The pending letters of the partitions that take further requests.
@@ -141,7 +149,8 @@ impl Ledger {
         entry: &LetterSummary,
     ) {
         self.unfinished.remove(&entry.letter);
-        let cause = if entry.is_rescued && !self.is_forced { SkipReason::Rescued } else { cause };
+        let cause =
+            if entry.is_rescued && !self.forces(entry) { SkipReason::Rescued } else { cause };
         let stranding =
             Stranding { topic: source.topic.clone(), cause, has_copy: entry.has_copy() };
         self.stranded.entry(stranding).or_default().insert((entry.job, entry.letter));

@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_verdicts::Ruling;
-use thalweg_verdicts::table::redrive::FORCE;
 
 use super::ledger::{ByJob, Ledger, Stranding, positions};
 use super::plan::SkipReason;
@@ -119,7 +118,7 @@ impl RedriveReport {
             let Ruling { refusals, codes, .. } = verdict::of_failures(ledger).rule(&[]);
             return Err(failure.clone().map_text(|_| refusals.concat()).with_codes(codes));
         }
-        let ruling = verdict::of_run(ledger).rule(ledger.is_forced.then_some(FORCE).as_slice());
+        let ruling = verdict::of_run(ledger).rule(&ledger.given);
         let stranded = ledger.stranded.iter();
         let mut report = Self {
             group: ledger.sources.group.clone(),

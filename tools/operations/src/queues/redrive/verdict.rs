@@ -25,7 +25,7 @@ pub(super) fn of_run(ledger: &Ledger) -> Verdict {
     verdict.extend(about(ledger, redrive::UNFINISHED, &ledger.unfinished));
     let comparison = ledger.comparison_failure.as_ref().map_or(Ok(()), Err);
     verdict.checked(redrive::UNCOMPARED, queue(ledger), comparison);
-    if ledger.is_forced {
+    if [redrive::FORGOTTEN, redrive::RESCUED].iter().any(|code| code.is_accepted(&ledger.given)) {
         verdict.extend(about(ledger, redrive::FORCED, &ledger.redriven));
     }
     if ledger.sources.is_paused && !ledger.redriven.is_empty() {
@@ -111,7 +111,7 @@ fn of_dry_run(ledger: &Ledger) -> Verdict {
     let hidden = ledger.pending.iter().filter(|(source, _)| !ledger.sources.all.contains(*source));
     let hidden = hidden.flat_map(|(_, entries)| entries).map(|entry| &entry.letter);
     verdict.extend(about(ledger, redrive::HIDDEN_TOPIC, hidden));
-    if !ledger.is_forced {
+    if !redrive::RESCUED.is_accepted(&ledger.given) {
         let rescued = ledger.pending.values().flatten().filter(|entry| entry.is_rescued);
         let rescued: Vec<_> = rescued.map(|entry| entry.letter).collect();
         for finding in about(ledger, redrive::NEEDS_FORCE, &rescued) {

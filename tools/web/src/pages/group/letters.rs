@@ -142,7 +142,7 @@ async fn redrive(
     let body = html! {
         div.stack {
             @match &report {
-                Ok(report) => (result(report)),
+                Ok(report) => { (result(report)) (acceptance(&group, &filter, &request, report)) }
                 Err(error) => (form::error(Some(error))),
             }
             (command(&group, &request).markup(&viewer))
@@ -156,6 +156,7 @@ async fn redrive(
 fn command<'a>(group: &'a str, request: &RedriveRequest) -> CommandLine<'a> {
     let command = CommandLine::new("queue redrive", group);
     let command = request.letters.iter().fold(command, |command, letter| command.argument(letter));
+    let command = command.options("--accept", request.accept.iter().map(String::as_str));
     if request.all { command.flag("--all") } else { command }
 }
 
@@ -169,6 +170,29 @@ fn result(report: &RedriveReport) -> Markup {
                 (ui::prose(&sentence(&stranded.message)))
                 @for command in &stranded.commands { br; code { (ui::name(command)) } }
             })) }
+        }
+    }
+}
+
+/// Offers to repeat the request with each code of its refusals that the user can accept.
+fn acceptance(
+    group: &str,
+    filter: &LetterFilter,
+    request: &RedriveRequest,
+    report: &RedriveReport,
+) -> Markup {
+    let is_open = |code: &&str| {
+        report.codes.contains(code) && !request.accept.iter().any(|accepted| accepted == code)
+    };
+    let codes: Vec<_> = RedriveRequest::acceptable().filter(is_open).collect();
+    html! {
+        @if !codes.is_empty() {
+            form #accept .buttons method="post" action=(href(group, "/redrive", filter, filter.limit)) {
+                @if request.all { input type="hidden" name="all" value="on"; }
+                @for letter in &request.letters { input type="hidden" name="letters" value=(letter); }
+                @for code in &request.accept { input type="hidden" name="accept" value=(code); }
+                @for code in codes { button name="accept" value=(code) { "Accept [" (code) "] and redrive" } }
+            }
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The findings of an adopted catalog about settings, schemas, transactions and kept records.
+//! The findings of an adopted catalog about access, settings, schemas, transactions and kept
+//! records.
 
 use thalweg_storage::object::PendingMarker;
 use thalweg_verdicts::table::attach as codes;
@@ -11,6 +12,9 @@ use crate::tiering::{KeptRecords, schemas_key};
 
 pub(super) fn judge_adoption(adoption: &Adoption) -> Verdict {
     let mut verdict = Verdict::default();
+    if adoption.opens_records {
+        verdict.add(Finding::new(codes::TARGET_OPEN, Subject::Everything));
+    }
     add_schemas(&mut verdict, &adoption.schemas);
     add_topics(&mut verdict, &adoption.topics);
     add_kept(&mut verdict, &adoption.kept);

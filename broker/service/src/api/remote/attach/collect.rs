@@ -12,12 +12,14 @@ use thalweg_cluster::{
     AttachOrder, Attachment, Catalog, CatalogName, Image, KnownCatalog, WITNESSES_SINCE,
     rule_on_attach,
 };
+use thalweg_config::AccessMode;
 use thalweg_protocol::ErrorCode;
 use thalweg_runtime::run_blocking;
 use thalweg_safeguards::MutexExt;
 use thalweg_storage::object::PendingMarker;
 use thalweg_tiering::Objects;
 use thalweg_verdicts::Verdict;
+use thalweg_verdicts::table::attach::WRITABLE;
 use tokio::time::{Instant, timeout_at};
 
 use super::facts::{Adoption, Check, Facts, TopicChanges, Unfinished};
@@ -35,8 +37,8 @@ const PARTITIONS_AT_ONCE: usize = 16;
 pub(super) struct Collector<'a> {
     pub(super) services: &'a Services,
     pub(super) objects: &'a Objects,
-    /// The options of the request that accept findings.
-    pub(super) given_options: Vec<&'static str>,
+    /// The codes and the options of the request that accept findings.
+    pub(super) given: Vec<&'static str>,
     pub(super) validate_only: bool,
     pub(super) timeout: Duration,
     pub(super) began: Instant,
@@ -60,7 +62,7 @@ impl Collector<'_> {
         };
         let mut facts = Facts {
             take_over: order.take_over,
-            are_producers_stopped: order.discard_local,
+            are_producers_stopped: WRITABLE.is_accepted(&self.given),
             plan,
             ..Facts::default()
         };
@@ -128,7 +130,7 @@ impl Collector<'_> {
             )
         });
         let verdict: Verdict = findings.collect();
-        let Err(refusal) = rule_on_attach(&verdict, &self.given_options) else { return Ok(()) };
+        let Err(refusal) = rule_on_attach(&verdict, &self.given) else { return Ok(()) };
         let mut failure = Failure::from(refusal);
         let unread: i64 = checks.iter().map(BlockCheck::unread_offsets).sum();
         if nears_end && unread < unread_before {
@@ -155,7 +157,9 @@ impl Collector<'_> {
         if catalog.image().metadata_version() < WITNESSES_SINCE && needs_markers {
             markers = self.find_markers(continued).await;
         }
-        Ok(Adoption { topics, schemas, kept, markers, drops_markers })
+        let opens_records =
+            catalog.is_protected() && self.services.config.access.mode() != AccessMode::Enforce;
+        Ok(Adoption { topics, schemas, kept, markers, drops_markers, opens_records })
     }
 
     async fn find_kept(&self, catalog: &Catalog) -> KeptRecords {

@@ -16,7 +16,7 @@ use crate::tiering::{HiddenRange, KeptRecords, PartitionFacts};
 #[derive(Default)]
 pub(super) struct Facts {
     pub(super) take_over: bool,
-    /// Whether the user has confirmed that no producer writes, with `--discard-local`.
+    /// Whether the user has confirmed that no producer writes, by accepting `writable`.
     pub(super) are_producers_stopped: bool,
     /// The result of the dry run at the controller, which knows only the heads.
     pub(super) plan: Attachment,
@@ -55,6 +55,8 @@ pub(super) struct Adoption {
     pub(super) markers: Vec<Check<Vec<PendingMarker>>>,
     /// Whether this cluster's metadata version is too low to keep such markers.
     pub(super) drops_markers: bool,
+    /// Whether the catalog's cluster is protected, and this broker checks no rights.
+    pub(super) opens_records: bool,
 }
 
 #[derive(Default)]

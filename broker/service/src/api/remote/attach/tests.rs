@@ -12,6 +12,7 @@ use thalweg_verdicts::Code;
 use thalweg_verdicts::table::attach::{self, ACCEPT_UNREAD, DISCARD_LOCAL};
 
 use self::model::{AT, AdoptionWorld, BucketOwner, topic};
+use super::discards_local;
 use super::facts::{Adoption, Check, Facts, SchemaBlocker, SchemaFacts, TopicChanges, Unfinished};
 use super::verdict::assess;
 use crate::tiering::{HiddenRange, Hiding, KeptRecords, Standing};
@@ -83,6 +84,15 @@ fn one_refusal_names_all_losses_of_a_drill() {
     assert!(text.contains("in history:0 from offset 2 [replaced]. "), "{text}");
     assert!(text.contains("history:0 from offset 0 to 0"), "{text}");
     assert_eq!(refusal(&facts, &[DISCARD_LOCAL]), None);
+    let text = refusal(&facts, &["replaced", "skipping-consumers"]).unwrap();
+    assert!(text.contains("[deleted]") && !text.contains("[replaced]"), "{text}");
+}
+
+#[test]
+fn code_of_an_adopted_catalog_gives_no_store_up() {
+    assert!(discards_local(false, &["replaced"]) && !discards_local(true, &["replaced"]));
+    assert!(discards_local(true, &["ignored-store"]) && discards_local(true, &[DISCARD_LOCAL]));
+    assert!(!discards_local(false, &["abandoned", "ignored-store"]));
 }
 
 #[test]
@@ -159,6 +169,8 @@ fn only_a_take_over_gives_objects_and_topics_up() {
     assert!(codes(&facts(false, vec![topic()])).is_empty());
     assert!(codes(&facts(false, Vec::new())).is_empty());
     assert_eq!(codes(&facts(true, Vec::new())), [attach::ABANDONED]);
+    assert!(refusal(&facts(true, Vec::new()), &[DISCARD_LOCAL]).is_some());
+    assert_eq!(refusal(&facts(true, Vec::new()), &["abandoned"]), None);
     assert_eq!(codes(&facts(true, vec![topic()])), [attach::DELETED_TOPIC]);
 }
 
@@ -197,6 +209,12 @@ fn each_changed_setting_has_its_own_message() {
         attach::MORE_PARTITIONS,
     ];
     assert_eq!(adoption_codes(Adoption { topics, ..Adoption::default() }), expected);
+}
+
+#[test]
+fn protected_records_in_an_open_cluster_are_a_finding() {
+    let adoption = Adoption { opens_records: true, ..Adoption::default() };
+    assert_eq!(adoption_codes(adoption), [attach::TARGET_OPEN]);
 }
 
 #[test]

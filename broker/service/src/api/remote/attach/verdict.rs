@@ -108,10 +108,9 @@ impl Replacement<'_> {
 }
 
 /// The controller refuses its own estimate even if the comparison has found no loss. The finding is
-/// needless if another finding asks for the same option.
+/// needless if the user must accept replaced records anyway.
 fn add_writable(verdict: &mut Verdict, plan: &Attachment) {
-    let is_discarding = |code: &&Code| code.handling == codes::WRITABLE.handling;
-    if verdict.codes().iter().any(is_discarding) {
+    if verdict.has(codes::REPLACED) {
         return;
     }
     for range in &plan.replaced {

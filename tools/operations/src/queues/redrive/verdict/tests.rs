@@ -120,6 +120,9 @@ fn unfinished_job_is_compared_with_its_letter() {
     let mut ledger = with_outcome(empty_ledger(), letter(0), JobOutcome::Unfinished);
     ledger.comparison_failure = Some("timeout".to_owned());
     check(&ledger, &[redrive::UNFINISHED, redrive::UNCOMPARED]);
+    assert!(!RedriveReport::of(&ledger).unwrap().fulfilled);
+    ledger.given = vec!["uncompared"];
+    assert!(RedriveReport::of(&ledger).unwrap().fulfilled);
     ledger.comparison_failure = None;
     ledger.strand(&source(0), SkipReason::Newer, &letter(0));
     check(&ledger, &[redrive::NEWER, redrive::ONLY_COPY]);
@@ -128,10 +131,21 @@ fn unfinished_job_is_compared_with_its_letter() {
 #[test]
 fn rescued_letter_is_redriven_only_by_force() {
     check(&with_outcome(empty_ledger(), rescued(0), JobOutcome::Forgotten), &[redrive::RESCUED]);
-    let forced = Ledger { is_forced: true, ..empty_ledger() };
+    let forced = Ledger { given: vec![redrive::FORCE], ..empty_ledger() };
     let ledger = with_outcome(forced, rescued(0), JobOutcome::Changed);
     check(&ledger, &[redrive::FORCED]);
     assert!(RedriveReport::of(&ledger).unwrap().fulfilled);
+}
+
+#[test]
+fn accepted_code_forces_only_its_own_letters() {
+    let forced = |given| {
+        let ledger = Ledger { given: vec![given], ..empty_ledger() };
+        [letter(0), rescued(0)].map(|entry| ledger.forces(&entry))
+    };
+    assert_eq!(forced("forgotten"), [true, false]);
+    assert_eq!(forced("rescued"), [false, true]);
+    assert_eq!(forced(redrive::FORCE), [true, true]);
 }
 
 #[test]
@@ -140,7 +154,7 @@ fn dry_run_says_what_it_cannot_know() {
     check(&dry_run(), &[]);
     let mut ledger = with_letter(dry_run(), 0, rescued(0));
     check(&ledger, &[redrive::UNASKED, redrive::NEEDS_FORCE]);
-    ledger.is_forced = true;
+    ledger.given = vec!["rescued"];
     check(&ledger, &[redrive::UNASKED]);
     ledger.sources.hidden_topics = 1;
     let ledger = with_letter(ledger, 2, letter(1));

@@ -8,7 +8,7 @@
 use fastrand::Rng;
 use thalweg_harness::histories;
 use thalweg_verdicts::table::attach;
-use thalweg_verdicts::{Finding, Handling, Subject};
+use thalweg_verdicts::{Finding, Subject};
 
 use super::model::{AdoptionWorld, BucketOwner, TOPIC};
 use crate::api::remote::attach::verdict::{Assessment, assess};
@@ -85,7 +85,7 @@ fn check(
 
 /// A warning does not count, and neither does a finding about the whole partition.
 fn guards(finding: &Finding, offset: i64) -> bool {
-    finding.code.handling != Handling::Warn
+    finding.code.handling.refuses()
         && matches!(finding.subject, Subject::Records { .. })
         && finding.subject.names_record(TOPIC, 0, offset)
 }

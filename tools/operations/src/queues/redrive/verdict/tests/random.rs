@@ -157,7 +157,8 @@ impl Queue {
 
     /// Reads the letters after this offset, as the driver does.
     fn read(&self, after: i64, is_forced: bool) -> Ledger {
-        let mut ledger = Ledger { is_forced, ..empty_ledger() };
+        let given = Vec::from_iter(is_forced.then_some("--force"));
+        let mut ledger = Ledger { given, ..empty_ledger() };
         let mut entries: BTreeMap<i32, Vec<LetterSummary>> = BTreeMap::new();
         for (&place, letter) in self.letters.iter().filter(|(place, _)| place.offset > after) {
             if letter.is_damaged {
@@ -185,7 +186,7 @@ impl Queue {
             let source = source.clone();
             let batch = entries.iter().take(3);
             let outcomes: Vec<_> =
-                batch.map(|entry| self.answer(entry.letter, ledger.is_forced)).collect();
+                batch.map(|entry| self.answer(entry.letter, ledger.forces(entry))).collect();
             if self.has_fault(12) {
                 ledger.fail(source, Failure::failed("timeout"));
             } else {
