@@ -27,6 +27,7 @@ pub mod mirror;
 pub mod murmur2;
 pub mod native;
 mod offset;
+pub mod streams;
 #[cfg(feature = "testing")]
 pub mod testing;
 pub mod text;

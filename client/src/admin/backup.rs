@@ -1,11 +1,11 @@
-//! The requests of a backup: the cluster's id, batches as they are stored, and users with their
-//! keys.
+//! The requests of a backup: the cluster's id, batches as they are stored, the latest commits of
+//! transactions, and users with their keys.
 
 use bytes::Bytes;
 use thalweg_protocol::access::Secret;
 use thalweg_protocol::native::{
-    ApiError, ExportAccessRequest, FetchPartition, FetchRequest, FetchTopic, FetchedPartition,
-    MetadataRequest,
+    ApiError, ExportAccessRequest, ExportCommitsRequest, ExportCommitsResponse, FetchPartition,
+    FetchRequest, FetchTopic, FetchedPartition, MetadataRequest,
 };
 use thalweg_protocol::{
     ClusterId, ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId,
@@ -75,6 +75,15 @@ impl Admin {
                 stored_batches(only(only(answer.topics)?.partitions)?, offset)
             })
             .await
+    }
+
+    /// Returns the response of every broker.
+    #[doc(hidden)]
+    pub async fn export_commits(
+        &self,
+        request: &ExportCommitsRequest,
+    ) -> Result<Vec<ExportCommitsResponse>, AdminError> {
+        self.router.ask_every_broker("list commits", self.any(), request, |_| None).await
     }
 
     /// All users with the keys of their passwords, and all ACLs and quotas, in the form in which

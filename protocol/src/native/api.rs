@@ -164,6 +164,8 @@ apis! {
     ListTransactions(ListTransactionsRequest) = 71, "list_transactions", 0..=0;
     /// The state and the partitions of a transactional id.
     DescribeTransaction(DescribeTransactionRequest) = 72, "describe_transaction", 0..=0;
+    /// The latest commits of transactions, for a backup.
+    ExportCommits(ExportCommitsRequest) = 73, "export_commits", 0..=0;
     /// Acknowledges and acquires records of a queue.
     Receive(ReceiveRequest) = 80, "receive", 0..=2;
     /// Joins, renews or leaves the membership in a queue.

@@ -48,6 +48,7 @@ mod elect_leaders;
 mod end_transaction;
 mod explain_access;
 mod export_access;
+mod export_commits;
 mod export_queue;
 mod fetch;
 mod fetch_offsets;
@@ -184,6 +185,10 @@ pub use elect_leaders::{ElectLeadersRequest, ElectLeadersResponse, Elected, Elec
 pub use end_transaction::{EndTransactionRequest, EndTransactionResponse, TransactionalWriter};
 pub use explain_access::{ExplainAccessRequest, ExplainAccessResponse};
 pub use export_access::{ExportAccessRequest, ExportAccessResponse};
+pub use export_commits::{
+    ExportCommitsRequest, ExportCommitsResponse, ShardPosition, TransactionalOffset,
+    UnfinishedCommit,
+};
 pub use export_queue::{ExportQueueRequest, ExportQueueResponse, ExportedPartition};
 #[expect(deprecated, reason = "the released names stay")]
 pub use fetch::{Arriving, GoesOn, Look};

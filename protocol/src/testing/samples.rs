@@ -13,7 +13,7 @@ use crate::filter::Operator;
 use crate::native::{AccessChange, KeyPartitioning, OffsetQuery, ResponseHeader, Tags};
 use crate::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch,
-    Offset, PartitionIndex, ProducerEpoch, ProducerId, TimestampMs, TopicId,
+    Offset, PartitionIndex, ProducerEpoch, ProducerId, TimestampMs, TopicId, TransactionNumber,
 };
 
 fn one_of<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
@@ -54,7 +54,8 @@ numbers!(
     PartitionIndex,
     ProducerEpoch,
     ProducerId,
-    TimestampMs
+    TimestampMs,
+    TransactionNumber
 );
 
 macro_rules! uniques {

@@ -9,7 +9,7 @@ use crate::filter::Operator;
 use crate::native::{AccessChange, KeyPartitioning, OffsetQuery, Tags};
 use crate::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch,
-    Offset, PartitionIndex, ProducerEpoch, ProducerId, TimestampMs, TopicId,
+    Offset, PartitionIndex, ProducerEpoch, ProducerId, TimestampMs, TopicId, TransactionNumber,
 };
 
 /// Gives types their names in the specification.
@@ -29,7 +29,7 @@ plain! {
     "u64": u64;
     "i8": i8;
     "i16": i16, ProducerEpoch;
-    "i32": i32, BrokerId, GroupEpoch, LeaderEpoch, MemberEpoch, PartitionIndex;
+    "i32": i32, BrokerId, GroupEpoch, LeaderEpoch, MemberEpoch, PartitionIndex, TransactionNumber;
     "i64": i64, BrokerEpoch, Offset, OffsetQuery, ProducerId, TimestampMs;
     "text": String;
     "bytes": Bytes, Headers, Secret;

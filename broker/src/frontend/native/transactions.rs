@@ -55,6 +55,12 @@ impl Translate for native::ListTransactionsRequest {
     }
 }
 
+impl Translate for native::ExportCommitsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(self, Reply::plain)
+    }
+}
+
 impl Translate for native::DescribeTransactionRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let encoder = context.encoder(RequestEffect::Read, |found: transactions::Described| {

@@ -135,6 +135,7 @@ fn native_requests() -> Vec<RightsRow> {
         .by_id(),
         native(&[WRITE_ID], |it| n::EndTransactionRequest { writer: writer(&it), commit: false }),
         native(&[DESCRIBE_ID], |it| n::DescribeTransactionRequest { transactional_id: it.group }),
+        native(&[], |_| n::ExportCommitsRequest { from: Vec::new() }),
         native(&[DESCRIBE_ID], |_| n::ListTransactionsRequest { open_only: false })
             .refusal(Refusal::Omission),
     ]

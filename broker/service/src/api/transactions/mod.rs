@@ -6,6 +6,7 @@ mod administration;
 mod audit;
 mod end;
 mod enlist;
+mod export;
 mod find;
 mod offsets;
 

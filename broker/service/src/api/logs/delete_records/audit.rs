@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use thalweg_protocol::streams::is_repartition_name;
 use thalweg_protocol::{Offset, TopicId, TopicPartition};
 
 use super::DeleteRecordsItem;
@@ -10,10 +11,6 @@ use crate::api::{Context, Failure, Operation, Resource, Services};
 
 /// Further partitions get another line.
 const LINE_PARTITIONS_MAX: usize = 100;
-
-/// Kafka Streams deletes the records that it has read from these topics, twice a minute for each
-/// of its threads. Those lines are counted if they are frequent.
-const STREAMS_SUFFIX: &str = "-repartition";
 
 /// The new log starts, in the order of the request.
 type Results = [(TopicPartition, Result<Offset, Failure>)];
@@ -49,7 +46,9 @@ impl AuditedDeletions {
             for line in deletions.chunks(LINE_PARTITIONS_MAX) {
                 let intent =
                     Intent::new(Operation::Delete, Resource::Topic(&name), requested(line));
-                let audited = if name.ends_with(STREAMS_SUFFIX) {
+                // Kafka Streams deletes the records that it has read, twice a minute for each of
+                // its threads. Those lines are counted if they are frequent.
+                let audited = if is_repartition_name(&name) {
                     AuditedChanges::frequent(context, intent)
                 } else {
                     AuditedChanges::begin(context, false, [intent])
