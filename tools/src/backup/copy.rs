@@ -40,6 +40,7 @@ use thalweg_verdicts::Verdict;
 use tokio::task::JoinHandle;
 
 use super::batches::{advance, contradicts, lost_ranges};
+use super::cut::MarkerScan;
 use super::folder::BackupFolder;
 use super::journal::{CopiedFile, Journal};
 use super::manifest::{BackedUpPartition, BackedUpSegment, BackedUpTopic};
@@ -72,7 +73,7 @@ pub(super) struct Run<'a> {
     pub(super) folder: &'a BackupFolder,
     pub(super) journal: &'a Journal<'a>,
     pub(super) progress: &'a BackupProgress,
-    /// The options that accept findings.
+    /// The accepted codes, and the options that accept several.
     pub(super) given_options: &'a [&'a str],
 }
 
@@ -144,7 +145,11 @@ impl fmt::Display for PartitionToCopy<'_> {
 
 impl Run<'_> {
     /// Returns the partition's entry for the manifest, once its files are synced.
-    pub(super) fn copy(&self, source: &PartitionToCopy<'_>) -> Result<BackedUpPartition, Failure> {
+    pub(super) fn copy(
+        &self,
+        source: &PartitionToCopy<'_>,
+        scan: &mut MarkerScan,
+    ) -> Result<BackedUpPartition, Failure> {
         let mut is_compacted = source.topic.config().cleanup_policy.compacts();
         for _ in 0..ATTEMPTS_MAX {
             let log_start = self.find(source, OffsetQuery::Earliest)?;
@@ -155,7 +160,6 @@ impl Run<'_> {
             let log = LogFacts {
                 name: source.name(),
                 former: source.former,
-                log_start,
                 wanted: start..end,
                 is_without_remote: source.is_without_remote,
                 is_replaced: self.is_former_replaced(source, start..end, &mut reuse)?,
@@ -172,7 +176,8 @@ impl Run<'_> {
             }
             self.enforce(&reuse.verdict(source.name()))?;
             copy.leader_epoch = copy.leader_epoch.max(leader_epoch).max(copy.last_epoch);
-            match self.extend(source, copy, end)? {
+            scan.clear();
+            match self.extend(source, copy, end, Started::now(), scan)? {
                 Ok(copy) => return Ok(copy),
                 Err(Restart::Compacted) => is_compacted = true,
                 Err(Restart::LogChanged) => {}
@@ -181,6 +186,20 @@ impl Run<'_> {
         Err(Failure::failed(format!(
             "{source}: records were deleted before they could be copied, {ATTEMPTS_MAX} times; raise the topic's retention"
         )))
+    }
+
+    /// Continues a `copy` of this run up to `end`, or else up to the high watermark. Begins again
+    /// if the log no longer continues that copy, which has begun after `started`.
+    pub(super) fn continue_copy(
+        &self,
+        source: &PartitionToCopy<'_>,
+        copy: BackedUpPartition,
+        end: Option<i64>,
+        started: Started,
+        scan: &mut MarkerScan,
+    ) -> Result<BackedUpPartition, Failure> {
+        let end = end.map_or_else(|| self.find(source, OffsetQuery::Latest), Ok)?;
+        self.extend(source, copy, end, started, scan)?.or_else(|_| self.copy(source, scan))
     }
 
     /// Ends the run if the verdict refuses, and otherwise prints its warnings.
@@ -470,16 +489,17 @@ impl Run<'_> {
         source: &PartitionToCopy<'_>,
         mut copy: BackedUpPartition,
         mut end: i64,
+        started: Started,
+        scan: &mut MarkerScan,
     ) -> Result<Result<BackedUpPartition, Restart>, Failure> {
         let topic_partition = source.topic_partition();
-        let has_earlier_files = !copy.segments.is_empty();
+        let compacts = source.topic.config().cleanup_policy.compacts();
+        let has_earlier_files = !compacts && !copy.segments.is_empty();
         // The next run copies compacted and lost records again: tombstones may have expired, and
         // damage may be repaired.
-        let mut is_resumable = !source.topic.config().cleanup_policy.compacts();
+        let mut is_resumable = !compacts;
         let mut open: Option<SegmentWriter<'_>> = None;
-        let started = Started::now();
         let mut next = None;
-        let mut is_compacted = false;
         while copy.log_end < end {
             let fetch = next.take().unwrap_or_else(|| self.fetch(source, &copy));
             let Some(batches) = self.receive(source, &copy, fetch)? else {
@@ -491,11 +511,12 @@ impl Run<'_> {
             }
             let added = advance(&mut copy, &batches);
             let added = added.map_err(|reason| Failure::failed(format!("{source}: {reason}")))?;
+            scan.add(&batches);
             if added.is_compacted {
                 if has_earlier_files {
                     return Ok(Err(Restart::Compacted));
                 }
-                is_compacted = true;
+                scan.is_compacted = true;
                 end = end.max(self.find(source, OffsetQuery::Latest)?);
             }
             if copy.log_end < end {
@@ -518,7 +539,7 @@ impl Run<'_> {
         if let Some(last) = open {
             self.close(topic_partition, last, &mut copy, is_resumable)?;
         }
-        if is_compacted {
+        if scan.is_compacted {
             let elapsed_ms = i64::try_from(started.elapsed().as_millis()).unwrap_or(i64::MAX);
             let retention_ms = source.topic.config().delete_retention_ms;
             self.enforce(&verdict::of_compacted_copy(source.name(), elapsed_ms, retention_ms))?;

@@ -1,42 +1,41 @@
 //! `thalweg backup create`: makes a backup of a running cluster, or brings a backup up to date.
 //!
-//! A [`Run`] reads groups and settings (the *inventory*), copies the partitions, and replaces the
-//! manifest last. At each stage, it collects facts and obeys their [`verdict`].
+//! A [`Run`] reads groups and settings (the *inventory*), copies the partitions in [`Passes`], and
+//! replaces the manifest last. At each stage, it collects facts and obeys their [`verdict`].
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
+use std::collections::BTreeSet;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{Admin, AdminError, CallError, TimestampMs, TopicId, TopicName};
 use thalweg_command::console::Console;
 use thalweg_command::runtime::{Runtime, runtime};
-use thalweg_operations::clock::wall_clock;
+use thalweg_operations::clock::{Started, wall_clock};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::topics::count_hidden;
 use thalweg_operations::values::size;
 use thalweg_problems::ProblemKind;
 use thalweg_protocol::ErrorCode;
-use thalweg_protocol::native::SCHEMAS_TOPIC;
-use thalweg_safeguards::MutexExt;
 use thalweg_units::timestamp;
-use thalweg_verdicts::Verdict;
-use thalweg_verdicts::table::backup::{PRUNE, SKIP_DAMAGED};
+use thalweg_verdicts::table::backup::{self, PRUNE, SKIP_DAMAGED};
+use thalweg_verdicts::{Code, Verdict};
 
+use super::commits::Coordinators;
 use super::copy::{PartitionToCopy, Run};
 use super::copy_times::CopyTimes;
-use super::decided::await_markers;
-use super::deleted_topics::{carry_over, is_deleted};
+use super::deleted_topics::carry_over;
 use super::earlier::Keeping;
 use super::folder::BackupFolder;
 use super::inventory::{Inventory, export_access};
 use super::journal::Journal;
 use super::location::Location;
 use super::losses;
-use super::manifest::{BackedUpPartition, BackedUpTopic, EarlierState, Manifest, PartitionRef};
+use super::manifest::{BackedUpTopic, EarlierState, Manifest};
+use super::passes::Passes;
 use super::progress::BackupProgress;
 use super::summary::{BackupSummary, first_names};
 use super::verdict::{self, ClusterFacts, InventoryFacts};
+use crate::accept::{Accept, HasCodes};
 use crate::complete;
 use crate::connect::Connect;
 
@@ -71,11 +70,17 @@ pub(crate) struct CreateArgs {
     #[arg(long)]
     skip_damaged: bool,
     #[command(flatten)]
+    accept: Accept<Self>,
+    #[command(flatten)]
     keeping: Keeping,
     #[command(flatten)]
     location: Location,
     #[command(flatten)]
     connect: Connect,
+}
+
+impl HasCodes for CreateArgs {
+    const CODES: &'static [&'static Code] = backup::ALL;
 }
 
 impl CreateArgs {
@@ -101,7 +106,7 @@ impl CreateArgs {
             self.take_inventory(&runtime, &admin, former, access.is_some())?;
         codes.extend(self.enforce(&facts.verdict(), console)?);
 
-        let sources = sources(&inventory, former, self.without_remote);
+        let sources = inventory.sources(former, self.without_remote);
         let log_starts = sources
             .iter()
             .map(|source| (source.topic_partition(), source.described.log_start.get()))
@@ -118,7 +123,7 @@ impl CreateArgs {
             progress: &progress,
             given_options: &self.given_options(),
         };
-        let topics = self.copy_all(&run, &mut inventory, former);
+        let topics = self.copy_all(&run, &mut inventory, former, access.is_some(), &codes);
         let topics = topics.map_err(|cause| unfinished(cause, journal.abandon()))?;
         let mut manifest = Manifest {
             cluster,
@@ -134,7 +139,7 @@ impl CreateArgs {
             earlier: Vec::new(),
             copy_times: CopyTimes::default(),
         };
-        run.enforce(&verdict::of_manifest(&manifest, inventory.may_read_schemas))?;
+        run.enforce(&verdict::of_manifest(&manifest, former))?;
         let outcome = former.map_or(Ok(()), |former| {
             keep_or_prune(&run, former, &inventory.deleted_topics, &mut manifest)
         });
@@ -159,7 +164,7 @@ impl CreateArgs {
 
     fn given_options(&self) -> Vec<&'static str> {
         let options = [self.prune.then_some(PRUNE), self.skip_damaged.then_some(SKIP_DAMAGED)];
-        options.into_iter().flatten().collect()
+        options.into_iter().flatten().chain(self.accept.codes()).collect()
     }
 
     /// Like [`Run::enforce`], before the run has written anything.
@@ -181,7 +186,8 @@ impl CreateArgs {
         former: Option<&'a Manifest>,
         has_access: bool,
     ) -> Result<(Inventory, InventoryFacts<'a>), Failure> {
-        let await_commits = || runtime.block_on(await_markers(admin, self.connect.timeout));
+        let coordinators = Coordinators { admin, timeout: self.connect.timeout };
+        let await_commits = || runtime.block_on(coordinators.await_markers());
         // Until its marker is written, a commit is missing from the offsets of its group.
         let mut unfinished_commits = await_commits()?;
         let former_topics = former.map(|former| former.topics.as_slice()).unwrap_or_default();
@@ -210,11 +216,43 @@ impl CreateArgs {
             has_settings: inventory.settings.is_some(),
             hidden_groups: runtime.block_on(inventory.hidden_groups(admin, former_groups))?,
             hidden_topics: hidden_topics.map_err(|error| error.to_string()),
-            unfinished_commits: unfinished_commits.into_iter().collect(),
+            may_read_schemas: inventory.may_read_schemas,
+            unfinished_commits,
             inexact_queues: inventory.inexact_queues.clone(),
             missing_dead_letter_topics: inventory.missing_dead_letter_topics(),
         };
         Ok((inventory, facts))
+    }
+
+    /// Returns the topics that still exist. The `known` codes are reported already.
+    fn copy_all(
+        &self,
+        run: &Run<'_>,
+        inventory: &mut Inventory,
+        former: Option<&Manifest>,
+        has_access: bool,
+        known: &BTreeSet<&str>,
+    ) -> Result<Vec<BackedUpTopic>, Failure> {
+        let passes = Passes {
+            run,
+            former,
+            names: &self.topics,
+            is_without_remote: self.without_remote,
+            timeout: self.connect.timeout,
+            started: Started::now(),
+        };
+        let enforce_new = |verdict: Verdict| {
+            run.enforce(&verdict.into_iter().filter(|it| !known.contains(it.code.name)).collect())
+        };
+        let topics = passes.copy_all(inventory, || {
+            let (inventory, facts) =
+                self.take_inventory(run.runtime, &run.admin, former, has_access)?;
+            enforce_new(facts.verdict())?;
+            Ok(inventory)
+        })?;
+        // The first schema may have been registered during the run.
+        enforce_new(verdict::of_schemas(inventory.may_read_schemas))?;
+        Ok(topics)
     }
 
     /// Makes `manifest` the current state. Tells `summary` whether `former` stays as an earlier
@@ -245,69 +283,11 @@ impl CreateArgs {
         let kept = manifest.earlier.last().filter(|state| state.backup.run == former.run);
         if let Some(kept) = kept {
             note_kept_state(kept, console);
-            note_displaced_state(former, manifest, console);
+            note_displaced_states(former, manifest, console);
         }
         summary.kept_state = kept.map(|kept| kept.backup.run);
         Ok(())
     }
-
-    /// Copies `_schemas` after all other topics. Returns the topics that still exist.
-    fn copy_all(
-        &self,
-        run: &Run<'_>,
-        inventory: &mut Inventory,
-        former: Option<&Manifest>,
-    ) -> Result<Vec<BackedUpTopic>, Failure> {
-        let deleted = Mutex::default();
-        let copy = |inventory: &Inventory, of_schemas: bool| {
-            let mut sources = sources(inventory, former, self.without_remote);
-            sources.retain(|source| (source.topic.name.as_str() == SCHEMAS_TOPIC) == of_schemas);
-            run.progress
-                .each(&sources, |source| copy_unless_deleted(run, inventory, source, &deleted))
-        };
-        let mut partitions = copy(inventory, false)?;
-        // The first schema may have been registered meanwhile.
-        run.runtime.block_on(inventory.add_schemas(&run.admin))?;
-        partitions.extend(copy(inventory, true)?);
-
-        let mut partitions = partitions.into_iter();
-        let mut topics = Vec::new();
-        for (topic, described) in &inventory.topics {
-            let copies: Vec<_> = partitions.by_ref().take(described.partitions.len()).collect();
-            let complete: Option<Vec<_>> = copies.into_iter().collect();
-            topics.extend(complete.map(|partitions| BackedUpTopic { partitions, ..topic.clone() }));
-        }
-        inventory.remove_deleted(std::mem::take(&mut deleted.locked()));
-        Ok(topics)
-    }
-}
-
-/// `None` if the topic is deleted during the run, which `deleted` then remembers.
-fn copy_unless_deleted(
-    run: &Run<'_>,
-    inventory: &Inventory,
-    source: &PartitionToCopy<'_>,
-    deleted: &Mutex<BTreeSet<TopicId>>,
-) -> Result<Option<BackedUpPartition>, Failure> {
-    if deleted.locked().contains(&source.topic.id) {
-        return Ok(None);
-    }
-    let copied = run.copy(source).and_then(|partition| {
-        if let Some(log) = inventory.queue_logs.get(&source.topic_partition()) {
-            log.check(run, source, &partition)?;
-        }
-        Ok(partition)
-    });
-    // A run that another partition has ended must not wait for one more request.
-    let is_explained = || {
-        run.progress.check().is_ok()
-            && matches!(run.runtime.block_on(is_deleted(&run.admin, source.topic)), Ok(true))
-    };
-    if copied.is_err() && is_explained() {
-        deleted.locked().insert(source.topic.id);
-        return Ok(None);
-    }
-    copied.map(Some)
 }
 
 /// Gives up the `deleted` topics of the former run, or else carries them over into `manifest`. The
@@ -378,13 +358,13 @@ fn note_kept_state(kept: &EarlierState, console: &Console) {
 }
 
 /// For a run that has kept a state.
-fn note_displaced_state(former: &Manifest, manifest: &Manifest, console: &Console) {
-    let states = former.earlier.len();
-    if let Some(oldest) = former.earlier.first().filter(|_| manifest.earlier.len() <= states) {
-        console.note(&format!(
-            "note: a backup has at most {states} earlier states, so state {} is gone",
-            oldest.backup.run
-        ));
+fn note_displaced_states(former: &Manifest, manifest: &Manifest, console: &Console) {
+    for state in former.earlier.iter().map(|state| state.backup.run) {
+        if manifest.states().all(|kept| kept.run != state) {
+            console.note(&format!(
+                "note: a backup keeps a limited number of earlier states, so state {state} is gone"
+            ));
+        }
     }
 }
 
@@ -397,36 +377,4 @@ fn unfinished(cause: Failure, kept_bytes: u64) -> Failure {
     cause.with_postscript(format!(
         "  the next run continues after the {kept} that are copied already"
     ))
-}
-
-/// All partitions to copy, in the order of the inventory.
-fn sources<'a>(
-    inventory: &'a Inventory,
-    former: Option<&'a Manifest>,
-    without_remote: bool,
-) -> Vec<PartitionToCopy<'a>> {
-    let former = former.into_iter().flat_map(Manifest::partitions);
-    let former: BTreeMap<_, &BackedUpPartition> = former
-        .map(|PartitionRef { topic_partition, partition, .. }| {
-            ((topic_partition.topic, topic_partition.partition), partition)
-        })
-        .collect();
-    let mut sources = Vec::new();
-    for (topic, described) in &inventory.topics {
-        let is_without_remote = without_remote && topic.is_tiered();
-        sources.extend(described.partitions.iter().map(|described| {
-            let at = (topic.id, described.partition);
-            let local_bytes = u64::try_from(described.log_bytes).unwrap_or(0);
-            let whole_bytes = inventory.tiered_bytes.get(&at).filter(|_| !is_without_remote);
-            let bytes = whole_bytes.map_or(local_bytes, |whole| local_bytes.max(*whole));
-            PartitionToCopy {
-                topic,
-                described,
-                bytes,
-                is_without_remote,
-                former: former.get(&at).copied(),
-            }
-        }));
-    }
-    sources
 }

@@ -18,7 +18,8 @@ const KEPT_DEFAULT: Duration = Duration::from_hours(7 * 24);
 const STATES_MAX: usize = 16;
 
 /// A loss that this many states have is routine, as where a program deletes what it has read. It
-/// must not displace the state before a real mistake.
+/// must not displace the state before a real mistake, so only its newest repetition keeps a further
+/// state.
 const REPETITIONS_MAX: usize = 3;
 
 /// The options of `backup create` for earlier states.
@@ -60,18 +61,28 @@ impl Keeping {
         now: i64,
     ) -> Vec<EarlierState> {
         let mut states = former.earlier.clone();
-        let is_routine = |loss: &String| {
-            let repeated = states.iter().filter(|state| state.losses.contains(loss));
-            repeated.count() >= REPETITIONS_MAX
-        };
-        if losses.iter().all(is_routine) {
+        if losses.is_empty() {
             return states;
         }
         let expires_at = after(now, self.given_time().unwrap_or(KEPT_DEFAULT));
         let backup = Manifest { earlier: Vec::new(), ..former.clone() };
         states.push(EarlierState { replaced_at: now, expires_at, losses, backup });
+        for index in (0..states.len()).rev() {
+            if is_repetition(&states, index) {
+                states.remove(index);
+            }
+        }
         states.split_off(states.len().saturating_sub(STATES_MAX))
     }
+}
+
+/// Whether each loss of a state was routine, and has happened again since.
+fn is_repetition(states: &[EarlierState], index: usize) -> bool {
+    states[index].losses.iter().all(|loss| {
+        let has_loss = |state: &&EarlierState| state.losses.contains(loss);
+        states[..index].iter().filter(has_loss).count() >= REPETITIONS_MAX
+            && states[index + 1..].iter().any(|state| has_loss(&state))
+    })
 }
 
 fn after(start: i64, time: Duration) -> i64 {
@@ -130,9 +141,9 @@ mod tests {
     }
 
     #[test]
-    fn routine_losses_keep_only_three_states() {
-        let states = after_updates(&DEFAULT, &["a", "", "a", "a", "a", "a b", "a"]);
-        assert_eq!(numbers(&states), [1, 3, 4, 6]);
+    fn routine_loss_keeps_its_first_states_and_its_newest() {
+        let states = after_updates(&DEFAULT, &["a", "", "a", "a", "a", "a b", "a", "a", "c"]);
+        assert_eq!(numbers(&states), [1, 3, 4, 6, 8, 9]);
     }
 
     #[test]

@@ -12,8 +12,8 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use thalweg_client::{
     Admin, AdminError, CallError, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic,
-    ErrorCode, GroupDetails, Offset, PartitionIndex, QueueEntries, QueuePartition, TopicId,
-    TopicName,
+    ErrorCode, GroupDetails, GroupProgress, Offset, PartitionIndex, QueueEntries, QueuePartition,
+    TopicId, TopicName,
 };
 use thalweg_cluster::{ClusterSettings, ExportedAccess, TopicSettings};
 use thalweg_config::DEAD_LETTER_TOPIC;
@@ -21,10 +21,14 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::QueueSettings;
 use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
-use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_protocol::native::{SCHEMAS_TOPIC, TransactionalOffset};
 
+use super::copy::PartitionToCopy;
 use super::deleted_topics;
-use super::manifest::{BackedUpGroup, BackedUpQueue, BackedUpTopic, GroupOffset};
+use super::manifest::{
+    BackedUpGroup, BackedUpPartition, BackedUpQueue, BackedUpTopic, GroupOffset, Manifest,
+    PartitionRef, processed_end,
+};
 use super::queue_logs::{QueueLogs, note_logs};
 use super::schemas::RegistryTopic;
 
@@ -66,14 +70,18 @@ impl Inventory {
         let described = describe_groups(admin).await?;
         let mut queue_logs = note_queue_logs(admin, &described, names).await?;
         let mut exports = export_queues(admin, &described, names).await?;
-        let topics = describe_topics(admin, names, former).await?;
+        let was_copied = |name: &TopicName| former.iter().any(|topic| topic.name == *name);
+        let topics = describe_topics(admin, names, was_copied).await?;
         let topics = topics.into_iter().map(|described| Ok((topic(&described)?, described)));
         let topics: Vec<_> = topics.collect::<Result<_, Failure>>()?;
         let copied: BTreeMap<_, _> =
             topics.iter().map(|(topic, _)| (topic.id, &topic.name)).collect();
         let mut groups = Vec::new();
         let mut inexact_queues = Vec::new();
-        for GroupDetails { group, queue, .. } in described {
+        for GroupDetails { mut group, queue, progress, .. } in described {
+            if let Some(progress) = progress.filter(|_| queue.is_none()) {
+                begin_unread_partitions(&mut group, &progress);
+            }
             let name = group.group.clone();
             let exported = exports.remove(&name).unwrap_or_default();
             let lacks_entries = |partition: &QueuePartition| {
@@ -123,6 +131,105 @@ impl Inventory {
             }
         }
         Ok(())
+    }
+
+    /// Adds the topics and partitions that were created after the inventory was taken.
+    pub(super) async fn add_new_partitions(
+        &mut self,
+        admin: &Admin,
+        names: &[TopicName],
+    ) -> Result<(), Failure> {
+        let mut current = BTreeMap::new();
+        for described in describe_topics(admin, names, |_| true).await? {
+            current.insert(described.name.clone(), described);
+        }
+        for (topic, described) in &mut self.topics {
+            if let Some(later) = current.remove(&described.name).filter(|it| it.id == topic.id) {
+                described.partitions = later.partitions;
+            }
+        }
+        current.remove(SCHEMAS_TOPIC);
+        for described in current.into_values() {
+            self.topics.push((topic(&described)?, described));
+        }
+        Ok(())
+    }
+
+    /// Gives the groups these offsets, of which the last one counts in each partition.
+    pub(super) fn set_offsets<'a>(
+        &mut self,
+        offsets: impl Iterator<Item = &'a TransactionalOffset>,
+    ) {
+        let names: BTreeMap<_, _> = self.topics.iter().map(|(it, _)| (it.id, &it.name)).collect();
+        let mut by_group = BTreeMap::<&str, BTreeMap<_, _>>::new();
+        for committed in offsets.filter(|it| it.offset >= Offset::ZERO) {
+            let Some(topic) = names.get(&committed.topic) else { continue };
+            let offset = GroupOffset {
+                topic: TopicName::clone(topic),
+                partition: committed.partition.get(),
+                offset: committed.offset.get(),
+                leader_epoch: committed.leader_epoch.get().max(-1),
+                metadata: committed.metadata.clone(),
+                commit_time: committed.commit_time.get(),
+                entries: None,
+            };
+            let key = (offset.topic.clone(), offset.partition);
+            by_group.entry(&committed.group).or_default().insert(key, offset);
+        }
+        for group in &mut self.groups {
+            let later = by_group.remove(group.name.as_str());
+            if let Some(later) = later.filter(|_| group.queue.is_none()) {
+                group.offsets.retain(|it| !later.contains_key(&(it.topic.clone(), it.partition)));
+                group.offsets.extend(later.into_values());
+            }
+        }
+        self.groups.extend(by_group.into_iter().map(|(name, offsets)| BackedUpGroup {
+            name: name.to_owned(),
+            offsets: offsets.into_values().collect(),
+            queue: None,
+        }));
+    }
+
+    /// The partitions that Kafka Streams empties, each with its topic and its [`processed_end`].
+    pub(super) fn processed_ends(&self) -> impl Iterator<Item = (&TopicName, TopicPartition, i64)> {
+        self.topics.iter().flat_map(move |(topic, described)| {
+            described.partitions.iter().filter_map(move |described| {
+                let end = processed_end(&self.groups, &topic.name, described.partition)?;
+                Some((&topic.name, TopicPartition::new(topic.id, described.partition), end))
+            })
+        })
+    }
+
+    /// All partitions to copy, in the order of the topics.
+    pub(super) fn sources<'a>(
+        &'a self,
+        former: Option<&'a Manifest>,
+        without_remote: bool,
+    ) -> Vec<PartitionToCopy<'a>> {
+        let former = former.into_iter().flat_map(Manifest::partitions);
+        let former: BTreeMap<_, &BackedUpPartition> = former
+            .map(|PartitionRef { topic_partition, partition, .. }| {
+                ((topic_partition.topic, topic_partition.partition), partition)
+            })
+            .collect();
+        let mut sources = Vec::new();
+        for (topic, described) in &self.topics {
+            let is_without_remote = without_remote && topic.is_tiered();
+            sources.extend(described.partitions.iter().map(|described| {
+                let at = (topic.id, described.partition);
+                let local_bytes = u64::try_from(described.log_bytes).unwrap_or(0);
+                let whole_bytes = self.tiered_bytes.get(&at).filter(|_| !is_without_remote);
+                let bytes = whole_bytes.map_or(local_bytes, |whole| local_bytes.max(*whole));
+                PartitionToCopy {
+                    topic,
+                    described,
+                    bytes,
+                    is_without_remote,
+                    former: former.get(&at).copied(),
+                }
+            }));
+        }
+        sources
     }
 
     /// Notes which of the `former` topics are missing because the cluster has deleted them.
@@ -288,6 +395,26 @@ async fn export_queues(
     Ok(exports)
 }
 
+/// Gives a group that has committed the log start of each other partition whose records have all
+/// arrived since the group began. A restored coordinator would take them for older records, which
+/// most clients skip.
+fn begin_unread_partitions(group: &mut DescribedGroup, progress: &GroupProgress) {
+    let mut offsets = group.offsets.iter().flat_map(|topic| &topic.partitions);
+    if offsets.all(|offset| offset.committed < Offset::ZERO) {
+        return;
+    }
+    let lags = progress.partitions.iter().map(|it| ((it.topic, it.partition), it.lag_records));
+    let lags: BTreeMap<_, _> = lags.collect();
+    for topic in &mut group.offsets {
+        for offset in topic.partitions.iter_mut().filter(|it| it.committed < Offset::ZERO) {
+            let arrived = lags.get(&(topic.topic, offset.partition)).copied().flatten();
+            if u64::try_from(offset.lag_records).is_ok_and(|all| arrived >= Some(all)) {
+                offset.committed = offset.log_start;
+            }
+        }
+    }
+}
+
 fn start_of(queue: &DescribedGroup, at: &QueuePartition) -> Offset {
     let topic = queue.offsets.iter().filter(|it| it.topic == at.topic);
     let offset = topic.flat_map(|it| &it.partitions).find(|it| it.partition == at.partition);
@@ -317,16 +444,17 @@ async fn describe_queue(admin: &Admin, name: &str) -> Result<BackedUpQueue, Fail
 async fn describe_topics(
     admin: &Admin,
     names: &[TopicName],
-    former: &[BackedUpTopic],
+    may_be_deleted: impl Fn(&TopicName) -> bool,
 ) -> Result<Vec<DescribedTopic>, Failure> {
     if names.is_empty() {
         return Ok(admin.describe_topics().await?.into_iter().filter(|it| !it.internal).collect());
     }
     let mut topics = Vec::new();
     for name in names.iter().collect::<BTreeSet<_>>() {
-        let was_copied = former.iter().any(|topic| topic.name == *name);
         let topic = match admin.describe_topic(name.as_str()).await {
-            Err(error) if was_copied && error.code() == Some(ErrorCode::UnknownTopic) => continue,
+            Err(error) if may_be_deleted(name) && error.code() == Some(ErrorCode::UnknownTopic) => {
+                continue;
+            }
             described => described?,
         };
         if topic.internal {

@@ -24,10 +24,6 @@ use super::manifest::{
 use super::segment::{headers, read_segment};
 use super::verdict::PartitionName;
 
-/// Offsets that are unused for this time may expire: at `groups.groups_max`, or by a setting,
-/// which a backup's user need not be able to read.
-const OFFSETS_RETENTION_MS: i64 = 7 * 24 * 60 * 60 * 1000;
-
 /// The loss of records that are due by their timestamps, but were copied too recently for a proof.
 /// That is routine in a young backup. All topics share this loss, so that it keeps few states.
 const PERHAPS_EXPIRED: &str = "records that may have expired";
@@ -81,9 +77,9 @@ fn dropped_records<'a>(former: &'a Manifest, manifest: &'a Manifest) -> Vec<Drop
     let mut dropped = Vec::new();
     for current in manifest.partitions() {
         let Some(former) = before.remove(&current.topic_partition) else { continue };
-        let log_start = current.partition.remote_start.unwrap_or(current.partition.log_start);
+        let log_start = current.partition.cluster_start();
         let offsets = former.partition.log_start..log_start.min(former.partition.log_end);
-        if !offsets.is_empty() && !former.topic.is_emptied_by_streams() {
+        if !offsets.is_empty() && !manifest.is_emptied_by_streams(&current) {
             dropped.push(DroppedRecords { former, current, offsets });
         }
     }
@@ -109,7 +105,7 @@ pub(super) fn find(
     })?;
     let mut losses: BTreeSet<String> = early.into_iter().flatten().collect();
     losses.extend(of_topics(former, manifest));
-    losses.extend(of_groups(former, manifest, now));
+    losses.extend(of_groups(former, manifest));
     Ok(losses.into_iter().collect())
 }
 
@@ -128,8 +124,8 @@ fn of_topics(former: &Manifest, manifest: &Manifest) -> Vec<String> {
 }
 
 /// The groups that have lost their offsets in a topic which has records, and which the backup still
-/// has.
-fn of_groups(former: &Manifest, manifest: &Manifest, now: i64) -> Vec<String> {
+/// has. Offsets last as long as their topic, so their age does not explain a loss.
+fn of_groups(former: &Manifest, manifest: &Manifest) -> Vec<String> {
     let names: BTreeMap<TopicId, _> = manifest.topics.iter().map(|it| (it.id, &it.name)).collect();
     let with_records = former.topics.iter().filter(|topic| topic.has_records());
     let current_names: BTreeMap<&TopicName, &TopicName> =
@@ -139,11 +135,8 @@ fn of_groups(former: &Manifest, manifest: &Manifest, now: i64) -> Vec<String> {
         let current = groups.get(group.name.as_str());
         let offsets = current.into_iter().flat_map(|current| &current.offsets);
         let kept: BTreeSet<&TopicName> = offsets.map(|offset| &offset.topic).collect();
-        // A queue never expires.
         let is_lost = |offset: &GroupOffset| {
-            let is_recent = now.saturating_sub(offset.commit_time) < OFFSETS_RETENTION_MS;
             current_names.get(&offset.topic).is_some_and(|name| !kept.contains(name))
-                && (is_recent || group.queue.is_some())
         };
         let kind = if group.queue.is_some() { "queue" } else { "group" };
         group.offsets.iter().any(is_lost).then(|| format!("{kind} {}", group.name))
@@ -273,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn expired_groups_are_no_loss() {
+    fn offsets_of_any_age_are_a_loss() {
         let offsets = |topic: &str, age_ms: i64| {
             json!([{
                 "topic": topic, "partition": 0, "offset": 1, "leader_epoch": 0, "metadata": "",
@@ -281,17 +274,18 @@ mod tests {
             }])
         };
         let former = backup(&json!([
-            { "name": "expired", "offsets": offsets("t", OFFSETS_RETENTION_MS) },
-            { "name": "deleted", "offsets": offsets("t", OFFSETS_RETENTION_MS - 1) },
+            { "name": "monthly", "offsets": offsets("t", 30 * 24 * 60 * 60 * 1000) },
+            { "name": "deleted", "offsets": offsets("t", 0) },
             { "name": "of a deleted topic", "offsets": offsets("u", 0) },
             { "name": "idle", "offsets": offsets("t", NOW), "queue": { "settings": {} } },
         ]));
-        assert_eq!(of_groups(&former, &backup(&json!([])), NOW), ["group deleted", "queue idle"]);
-        assert_eq!(of_groups(&former, &former, NOW), [""; 0]);
+        let lost = ["group monthly", "group deleted", "queue idle"];
+        assert_eq!(of_groups(&former, &backup(&json!([]))), lost);
+        assert_eq!(of_groups(&former, &former), [""; 0]);
 
         let mut empty = former;
         empty.topics[0].partitions[0].log_start = 1;
-        assert_eq!(of_groups(&empty, &backup(&json!([])), NOW), [""; 0]);
+        assert_eq!(of_groups(&empty, &backup(&json!([]))), [""; 0]);
     }
 
     #[test]

@@ -13,6 +13,7 @@ use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::batch::HEADER_BYTES;
 use thalweg_protocol::mirror::MIRROR_FIRST_EPOCH;
+use thalweg_protocol::streams::{is_repartition_name, is_repartition_name_of};
 
 use super::copy_times::CopyTimes;
 
@@ -26,6 +27,10 @@ const SECOND_FORMAT: u32 = 2;
 
 /// The format with the entries of queues. Earlier releases would find its checksum wrong.
 const THIRD_FORMAT: u32 = 3;
+
+/// The format with commits that a restore aborts, in any state. Earlier releases would find a
+/// checksum wrong.
+const FOURTH_FORMAT: u32 = 4;
 
 /// The remedy for a manifest that is damaged or lost.
 pub(super) const REPLACE_HINT: &str =
@@ -151,6 +156,9 @@ pub(super) struct BackedUpPartition {
     pub(super) last_epoch: i32,
     /// Each begins where the one before ends. The first may begin below the log start.
     pub(super) segments: Vec<BackedUpSegment>,
+    /// The ascending offsets of the commit markers beyond the [cut](super::cut).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) later_commits: Vec<i64>,
 }
 
 /// A file of record batches.
@@ -222,9 +230,9 @@ impl StoredManifest {
                 .with_hint(REPLACE_HINT)
         };
         let Version { format } = serde_json::from_str(text).map_err(damaged)?;
-        if !(FIRST_FORMAT..=THIRD_FORMAT).contains(&format) {
+        if !(FIRST_FORMAT..=FOURTH_FORMAT).contains(&format) {
             return Err(Failure::failed(format!(
-                "has format {format}, and this release reads the formats {FIRST_FORMAT} to {THIRD_FORMAT}: use the release that wrote the backup"
+                "has format {format}, and this release reads the formats {FIRST_FORMAT} to {FOURTH_FORMAT}: use the release that wrote the backup"
             )));
         }
         let envelope: Envelope<Manifest, Vec<EarlierState>, CopyTimes> =
@@ -276,6 +284,10 @@ impl Manifest {
     }
 
     pub(super) fn format(&self) -> u32 {
+        let mut partitions = self.states().flat_map(Self::partitions);
+        if partitions.any(|it| !it.partition.later_commits.is_empty()) {
+            return FOURTH_FORMAT;
+        }
         if self.groups.iter().flat_map(|group| &group.offsets).any(|it| it.entries.is_some()) {
             return THIRD_FORMAT;
         }
@@ -317,6 +329,14 @@ impl Manifest {
         })
     }
 
+    /// Whether Kafka Streams has deleted the records below the log start of a partition, after it
+    /// had processed them. Then nothing is lost.
+    pub(super) fn is_emptied_by_streams(&self, entry: &PartitionRef<'_>) -> bool {
+        let processed =
+            processed_end(&self.groups, &entry.topic.name, entry.topic_partition.partition);
+        processed.is_some_and(|end| end >= entry.partition.cluster_start())
+    }
+
     /// Notes that the backup has all its records by `now`. Only an age limit needs that time.
     pub(super) fn note_copy_times(&mut self, former: Option<&Self>, now: i64) {
         let former = former.map(|former| &former.copy_times);
@@ -343,21 +363,11 @@ impl BackedUpTopic {
 
     /// Also counts the records that `--without-remote` has left in the store.
     pub(super) fn has_records(&self) -> bool {
-        self.partitions.iter().any(|it| it.remote_start.unwrap_or(it.log_start) < it.log_end)
+        self.partitions.iter().any(|it| it.cluster_start() < it.log_end)
     }
 
     pub(super) fn is_tiered(&self) -> bool {
         self.config().remote_storage_enable
-    }
-
-    /// Whether this is a repartition topic of Kafka Streams, from which no retention deletes. The
-    /// application deletes each record once it has processed that record, so nothing is lost.
-    pub(super) fn is_emptied_by_streams(&self) -> bool {
-        if !self.name.as_str().ends_with("-repartition") {
-            return false;
-        }
-        let limits = self.config().retention_limits();
-        limits.ms.is_none() && limits.bytes.is_none()
     }
 
     fn began_as_mirror(&self) -> bool {
@@ -386,7 +396,13 @@ impl BackedUpPartition {
             leader_epoch,
             last_epoch: -1,
             segments: Vec::new(),
+            later_commits: Vec::new(),
         }
+    }
+
+    /// The log start in the cluster.
+    pub(super) fn cluster_start(&self) -> i64 {
+        self.remote_start.unwrap_or(self.log_start)
     }
 
     /// The number of offsets that `--without-remote` has left out.
@@ -410,6 +426,24 @@ impl BackedUpSegment {
     pub(super) const fn is_gap(&self) -> bool {
         self.bytes == HEADER_BYTES as u64
     }
+}
+
+/// In a repartition topic of Kafka Streams, the offset that its application has committed. A name
+/// alone proves nothing, so this is `None` unless the application's group reads the partition.
+pub(super) fn processed_end(
+    groups: &[BackedUpGroup],
+    topic: &TopicName,
+    partition: PartitionIndex,
+) -> Option<i64> {
+    if !is_repartition_name(topic.as_str()) {
+        return None;
+    }
+    let applications = groups.iter().filter(|group| {
+        group.queue.is_none() && is_repartition_name_of(&group.name, topic.as_str())
+    });
+    let offsets = applications.flat_map(|group| &group.offsets);
+    let own = offsets.filter(|it| it.topic == *topic && it.partition == partition.get());
+    own.map(|it| it.offset).max()
 }
 
 /// The number of the last complete run, or 0.

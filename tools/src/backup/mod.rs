@@ -7,16 +7,18 @@
 //! Invariants: a backup is exactly the files that its manifest names, for the current state and for
 //! earlier states; these files never change, and are synced before the manifest replaces the former
 //! one; each partition is a gapless range of its log below the high watermark, with markers and
-//! aborted records. The restore aborts the transactions that are open at its end.
+//! aborted records. A restore shows each transaction completely or not at all: it aborts those that
+//! are open at the end of a copy, and those beyond the backup's `cut`.
 
 mod batches;
 mod bucket;
 mod buffers;
 mod command;
+mod commits;
 mod copy;
 mod copy_times;
 mod create;
-mod decided;
+mod cut;
 mod deleted_topics;
 mod disk;
 mod earlier;
@@ -29,6 +31,7 @@ mod losses;
 mod manifest;
 mod medium;
 mod merge;
+mod passes;
 mod progress;
 mod queue_logs;
 mod restore;

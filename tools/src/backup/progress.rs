@@ -33,6 +33,8 @@ pub(super) struct BackupProgress {
     failure: OnceLock<Failure>,
     /// The codes of the printed warnings.
     codes: Mutex<BTreeSet<&'static str>>,
+    /// The printed warnings, which a later pass does not repeat.
+    warnings: Mutex<BTreeSet<String>>,
 }
 
 impl BackupProgress {
@@ -49,6 +51,7 @@ impl BackupProgress {
             bytes: AtomicU64::new(0),
             failure: OnceLock::new(),
             codes: Mutex::default(),
+            warnings: Mutex::default(),
         }
     }
 
@@ -95,7 +98,11 @@ impl BackupProgress {
 
     /// Fails if the verdict refuses, and otherwise prints its warnings.
     pub(super) fn enforce(&self, verdict: &Verdict, given_options: &[&str]) -> Result<(), Failure> {
-        let codes = verdict::enforce(verdict, given_options, |line| self.note(line))?;
+        let codes = verdict::enforce(verdict, given_options, |line| {
+            if self.warnings.locked().insert(line.to_owned()) {
+                self.note(line);
+            }
+        })?;
         self.codes.locked().extend(codes);
         Ok(())
     }

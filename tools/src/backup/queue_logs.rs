@@ -93,7 +93,8 @@ pub(super) async fn note_logs(
     Ok(logs)
 }
 
-async fn list_offsets(
+/// A deleted topic has no offsets.
+pub(super) async fn list_offsets(
     admin: &Admin,
     topic: &str,
     query: OffsetQuery,
@@ -199,7 +200,7 @@ impl QueueLog {
 
 impl Position {
     fn is_deleted_in(self, copy: &BackedUpPartition) -> bool {
-        self.end <= copy.remote_start.unwrap_or(copy.log_start)
+        self.end <= copy.cluster_start()
     }
 
     /// `None` if only the leader can tell.

@@ -21,6 +21,7 @@ use thalweg_service::queues::{RestoredEpochs, import_save};
 use thalweg_storage::AppendError;
 
 use super::batches::warn_of_lost_ranges;
+use super::cut::abort_later_commits;
 use super::earlier::StateChoice;
 use super::location::Location;
 use super::manifest::{BackedUpGroup, BackedUpTopic, Manifest, PartitionRef};
@@ -100,7 +101,8 @@ impl RestoreArgs {
                             has_lost_range.store(true, Ordering::Relaxed);
                         }
                         epochs.add(headers(batches));
-                        log.append(batches).map_err(|error| failure(&error))?;
+                        let shown = abort_later_commits(batches, &partition.later_commits);
+                        log.append(&shown).map_err(|error| failure(&error))?;
                         progress.advance(batches.len())
                     })?;
                 }

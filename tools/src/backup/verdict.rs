@@ -9,12 +9,13 @@
 //! | before any copy | [`InventoryFacts`] |
 //! | before the copy of a partition | [`LogFacts`], and then [`ReuseFacts`] |
 //! | during that copy | [`of_damage`], [`of_compacted_copy`], and `queue_logs.rs` |
+//! | after a further pass | [`of_unfinished_commits`], [`of_cut`] |
 //! | before the manifest is replaced | [`of_manifest`], [`of_deleted_topics`], and `losses.rs` |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use thalweg_client::{ClusterId, PartitionIndex, TopicId};
+use thalweg_client::{ClusterId, PartitionIndex, ProducerId, TopicId};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{count, printable};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
@@ -112,6 +113,7 @@ impl ClusterFacts<'_> {
 }
 
 /// The topics, groups, settings and users that a run is going to copy.
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct InventoryFacts<'a> {
     pub(super) former: Option<&'a Manifest>,
     pub(super) partition_counts: BTreeMap<TopicId, usize>,
@@ -124,8 +126,9 @@ pub(super) struct InventoryFacts<'a> {
     pub(super) hidden_groups: Vec<String>,
     /// The number of topics that the run should copy, but that this user may not see.
     pub(super) hidden_topics: Result<usize, String>,
-    /// The transactional ids whose commits still lack markers.
-    pub(super) unfinished_commits: BTreeSet<String>,
+    pub(super) may_read_schemas: bool,
+    /// The producers whose commits still lack markers.
+    pub(super) unfinished_commits: BTreeSet<ProducerId>,
     pub(super) inexact_queues: Vec<String>,
     pub(super) missing_dead_letter_topics: Vec<String>,
 }
@@ -137,9 +140,8 @@ impl InventoryFacts<'_> {
             self.judge_former_topics(former, &mut verdict);
             self.judge_former_metadata(former, &mut verdict);
         }
-        for id in &self.unfinished_commits {
-            verdict.add(Finding::new(backup::UNFINISHED_COMMIT, Subject::Other(printable(id))));
-        }
+        verdict.extend(of_unfinished_commits(&self.unfinished_commits));
+        verdict.extend(of_schemas(self.may_read_schemas));
         for queue in &self.inexact_queues {
             verdict.add(Finding::new(backup::INEXACT_QUEUE, Subject::Group(printable(queue))));
         }
@@ -194,6 +196,26 @@ impl InventoryFacts<'_> {
     }
 }
 
+pub(super) fn of_unfinished_commits(producers: &BTreeSet<ProducerId>) -> Verdict {
+    let subjects = producers.iter().map(|id| Subject::Other(format!("producer {id}")));
+    subjects.map(|subject| Finding::new(backup::UNFINISHED_COMMIT, subject)).collect()
+}
+
+pub(super) fn of_schemas(may_read_schemas: bool) -> Verdict {
+    let mut verdict = Verdict::default();
+    if !may_read_schemas {
+        verdict.add(Finding::new(backup::HIDDEN_SCHEMAS, Subject::Topic(SCHEMAS_TOPIC.to_owned())));
+    }
+    verdict
+}
+
+/// The verdict on the last pass of a run, whose cut may have had a `problem`.
+pub(super) fn of_cut(problem: Option<String>) -> Verdict {
+    let mut verdict = Verdict::default();
+    verdict.checked(backup::PARTIAL_TRANSACTIONS, Subject::Everything, problem.map_or(Ok(()), Err));
+    verdict
+}
+
 /// The verdict on giving up these topics of the former run.
 pub(super) fn of_deleted_topics(deleted: &[&BackedUpTopic]) -> Verdict {
     of_topics(backup::DELETED_TOPIC, deleted, "topic")
@@ -210,7 +232,6 @@ fn of_topics(code: &'static Code, topics: &[&BackedUpTopic], noun: &str) -> Verd
 pub(super) struct LogFacts<'a> {
     pub(super) name: PartitionName<'a>,
     pub(super) former: Option<&'a BackedUpPartition>,
-    pub(super) log_start: i64,
     /// The offsets that the backup will have. With `--without-remote`, they begin at the local
     /// start.
     pub(super) wanted: Range<i64>,
@@ -223,10 +244,6 @@ impl LogFacts<'_> {
     pub(super) fn verdict(&self) -> Verdict {
         let mut verdict = Verdict::default();
         let Some(former) = self.former else { return verdict };
-        if former.log_end < self.log_start && !self.name.topic.is_emptied_by_streams() {
-            let uncopied = former.log_end..self.log_start;
-            verdict.add(self.name.records(backup::UNCOPIED_RECORDS, uncopied));
-        }
         if self.has_lost_records(former) {
             // The comparison does not tell where the two histories part.
             let possibly_lost = former.log_start.max(self.wanted.start)..former.log_end;
@@ -250,6 +267,8 @@ impl LogFacts<'_> {
         }
         let mut kept =
             BackedUpPartition { log_start: start.max(former.log_start), ..former.clone() };
+        // All their transactions are decided, so this run copies the rest of them.
+        kept.later_commits.clear();
         kept.segments.retain(|segment| segment.end_offset > start);
         Some(kept)
     }
@@ -318,11 +337,20 @@ pub(super) fn of_compacted_copy(
     verdict
 }
 
-/// Names the records that the new manifest leaves out on purpose, or for lack of a right.
-pub(super) fn of_manifest(manifest: &Manifest, may_read_schemas: bool) -> Verdict {
+/// Names the records that the new manifest leaves out on purpose, and those that were written and
+/// deleted since the `former` run.
+pub(super) fn of_manifest(manifest: &Manifest, former: Option<&Manifest>) -> Verdict {
     let mut verdict = Verdict::default();
-    if !may_read_schemas {
-        verdict.add(Finding::new(backup::HIDDEN_SCHEMAS, Subject::Topic(SCHEMAS_TOPIC.to_owned())));
+    let former = former.into_iter().flat_map(Manifest::partitions);
+    let ends: BTreeMap<_, _> =
+        former.map(|it| (it.topic_partition, it.partition.log_end)).collect();
+    for current in manifest.partitions() {
+        let Some(&former_end) = ends.get(&current.topic_partition) else { continue };
+        let uncopied = former_end..current.partition.cluster_start();
+        if !uncopied.is_empty() && !manifest.is_emptied_by_streams(&current) {
+            let name = PartitionName::new(current.topic, current.topic_partition.partition);
+            verdict.add(name.records(backup::UNCOPIED_RECORDS, uncopied));
+        }
     }
     for topic in manifest.topics.iter().filter(|topic| topic.is_without_remote()) {
         verdict.add(Finding::new(backup::ONLY_IN_STORE, Subject::Topic(topic.name.to_string())));

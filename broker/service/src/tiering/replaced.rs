@@ -189,7 +189,12 @@ impl<'a> OwnCopy<'a> {
         let (Some(own), Some(stored)) = (own, stored) else {
             return Ok(HistoryComparison::Unknown);
         };
-        let checksum = (own.record_count > 0).then_some(own.crc);
+        // A restore turns the markers of the last commits into abort markers.
+        let is_same_marker = own.attributes.is_control()
+            && stored.attributes.is_control()
+            && (own.producer, own.max_timestamp) == (stored.producer, stored.max_timestamp);
+        let crc = if is_same_marker { stored.crc } else { own.crc };
+        let checksum = (own.record_count > 0).then_some(crc);
         let own = Fingerprint { epoch: Some(own.leader_epoch.get()), checksum };
         let stored =
             Fingerprint { epoch: Some(stored.leader_epoch.get()), checksum: Some(stored.crc) };

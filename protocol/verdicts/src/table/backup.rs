@@ -10,6 +10,9 @@ pub const SKIP_DAMAGED: &str = "--skip-damaged";
 
 const KEEP_OR_PRUNE: &str = "back up into a new folder to keep them, or give them up with --prune";
 
+const GRANT_OR_NAME: &str = "name the topics with --topic, or let an admin run `thalweg user grant \
+    NAME --read '*' --monitor` and remove the user's denials";
+
 codes! {
     /// The folder has the backup of another cluster. A restored cluster counts as another cluster.
     OTHER_CLUSTER = "other-cluster", Lost, Refuse,
@@ -23,18 +26,18 @@ codes! {
         "", hint: "follow the advice of `thalweg cluster check`, and back up into a new folder \
          until then";
 
-    OUTDATED_SETTINGS = "outdated-settings", Unknown, Warn,
+    OUTDATED_SETTINGS = "outdated-settings", Unknown, Report,
         "the cluster has lost metadata, so this backup may have outdated settings, by which a \
          restored broker deletes records",
         "; see `thalweg cluster check`";
 
     /// An update could not rule out `lost-metadata`. The role `--monitor` allows that check.
-    UNCHECKED_UPDATE = "unchecked-update", Unknown, Warn,
+    UNCHECKED_UPDATE = "unchecked-update", Unknown, Report,
         "the cluster was not checked for lost metadata, after which an update replaces the \
          backup's settings and groups by outdated ones: {cause}",
         "";
 
-    UNCHECKED_METADATA = "unchecked-metadata", Unknown, Warn,
+    UNCHECKED_METADATA = "unchecked-metadata", Unknown, Report,
         "the cluster's metadata was not checked: {cause}", "";
 
     /// The backup has a topic that the user of this run may not see, or that `--topic` does not
@@ -75,36 +78,42 @@ codes! {
          {subjects}";
 
     /// A committed transaction has not reached all its partitions within `--timeout`. A restore
-    /// aborts it in the other partitions. Update the backup again.
-    UNFINISHED_COMMIT = "unfinished-commit", Unknown, Warn,
+    /// would abort it in the other partitions.
+    UNFINISHED_COMMIT = "unfinished-commit", Unknown, RefuseUnlessAccepted,
         "the backup may have only a part of the last commit of {subjects}, whose markers were not \
          written in time",
-        "";
+        "; see `thalweg transaction list` and `thalweg cluster check`, and run the command again";
 
-    INEXACT_QUEUE = "inexact-queue", Lost, Warn,
+    /// The run has tried several times to end all copies with the same transactions and offsets.
+    PARTIAL_TRANSACTIONS = "partial-transactions", Unknown, RefuseUnlessAccepted,
+        "the backup may have only a part of the latest transactions or their input, because \
+         {cause}",
+        "; run the command again, or pause the applications during the run";
+
+    INEXACT_QUEUE = "inexact-queue", Lost, Report,
         "the backup has only the start offsets of some partitions, so after a restore these \
          queues repeat the later jobs that they have finished: {subjects}",
         ". A coordinator exports the jobs from metadata version 6 on, and up to 32 MiB for a queue";
 
-    MISSING_DEAD_LETTERS = "missing-dead-letters", Lost, Warn,
+    MISSING_DEAD_LETTERS = "missing-dead-letters", Lost, Report,
         "the backup has queues without their dead-letter topics, which must be created after a \
          restore: {subjects}",
         "";
 
-    HIDDEN_TOPICS = "hidden-topics", Lost, Warn,
+    HIDDEN_TOPICS = "hidden-topics", Lost, RefuseUnlessAccepted,
         "the backup lacks {topics} that this user may not describe; that number includes internal \
          topics",
-        "";
+        "", hint: GRANT_OR_NAME;
 
     /// The run could not rule out `hidden-topics`. The role `--monitor` allows that check.
-    UNCOUNTED_TOPICS = "uncounted-topics", Unknown, Warn,
+    UNCOUNTED_TOPICS = "uncounted-topics", Unknown, RefuseUnlessAccepted,
         "the backup has only the topics and groups that this user may see, and there may be \
          others: {cause}",
-        "";
+        "", hint: GRANT_OR_NAME;
 
     /// Records were written and deleted between two runs. Update the backup more often than the
     /// topic's retention deletes.
-    UNCOPIED_RECORDS = "uncopied-records", Lost, Warn,
+    UNCOPIED_RECORDS = "uncopied-records", Lost, Report,
         "{partition}: offsets {first} to {last} were deleted before any run could copy them", "";
 
     /// The log is shorter than its copy, or has other records at the copy's end. The causes are an
@@ -116,7 +125,7 @@ codes! {
 
     /// The end of the copy could not be read in the log, so the run has appended to the copy
     /// unchecked. If a broker has started from an older data folder, begin a new backup.
-    UNCOMPARED_RECORDS = "uncompared-records", Unknown, Warn,
+    UNCOMPARED_RECORDS = "uncompared-records", Unknown, Report,
         "{subjects}: the backup was compared with the log only by leader epochs: {cause}", "";
 
     DAMAGED_FILE = "damaged-file", Harmless, Warn,
@@ -139,14 +148,14 @@ codes! {
 
     /// A run with `--skip-damaged` has left out these records, and no update adds them.
     /// `backup verify` and `backup restore` repeat this warning.
-    LOST_RANGE = "lost-range", Lost, Warn,
+    LOST_RANGE = "lost-range", Lost, Report,
         "{partition}: the backup lacks offsets {first} to {last}, which were damaged in the \
          cluster",
         "; if they are repaired there, back up into a new folder";
 
     /// A tombstone may have expired while a compacted topic was copied. Raise the topic's
     /// `delete.retention.ms`, and update the backup again.
-    SLOW_COPY = "slow-copy", Unknown, Warn,
+    SLOW_COPY = "slow-copy", Unknown, Report,
         "{subjects}: the copy took longer than delete.retention.ms, so it may have keys that were \
          deleted meanwhile",
         "";
@@ -156,24 +165,24 @@ codes! {
         "{subjects}: the log was replaced during the run, so a restored queue would skip jobs",
         "", hint: "run the command again";
 
-    UNCOMPARED_JOBS = "uncompared-jobs", Unknown, Warn,
+    UNCOMPARED_JOBS = "uncompared-jobs", Unknown, Report,
         "{subjects}: its queues may skip jobs after a restore, if an attach or an unclean \
          election has happened during this run: the last record was deleted or damaged",
         ". In that case, back up again";
 
     /// The queue's start offset may belong to records that were replaced before the run. From
     /// metadata version 6 on, the leader corrects such an offset first.
-    UNCOMPARED_QUEUE = "uncompared-queue", Unknown, Warn,
+    UNCOMPARED_QUEUE = "uncompared-queue", Unknown, Report,
         "{subjects}: queue {queue} may skip jobs after a restore, if an attach or an unclean \
          election has happened since its last worker ran",
         ". In that case, run a worker, and back up again";
 
-    HIDDEN_SCHEMAS = "hidden-schemas", Lost, Warn,
+    HIDDEN_SCHEMAS = "hidden-schemas", Lost, RefuseUnlessAccepted,
         "the backup lacks the schemas of its records, because this user may not read topic \
          _schemas",
         "", hint: "an admin allows it with `thalweg user grant NAME --read _schemas`";
 
-    ONLY_IN_STORE = "only-in-store", Lost, Warn,
+    ONLY_IN_STORE = "only-in-store", Lost, Report,
         "the older records of tiered topics are only in their store, so this backup does not \
          protect them against the deletion of their topic, nor against the loss of the store",
         "";
@@ -189,7 +198,7 @@ codes! {
 
     /// The backup follows the deletions of the cluster. Retention is the usual cause, so the
     /// message is only a note. After any other deletion, the records stay in an earlier state.
-    DROPPED_RECORDS = "dropped-records", Lost, Warn,
+    DROPPED_RECORDS = "dropped-records", Lost, Report,
         "the backup has dropped records that the cluster no longer has, in {partitions}: {ranges}",
         "";
 }

@@ -11,7 +11,7 @@ use thalweg_verdicts::table::backup::PRUNE;
 use super::*;
 use crate::backup::copy_times::CopyTimes;
 use crate::backup::losses;
-use crate::backup::manifest::AccessFile;
+use crate::backup::manifest::{AccessFile, BackedUpGroup, GroupOffset};
 
 const CLUSTER: ClusterId = ClusterId::from_bytes([1; 16]);
 
@@ -85,6 +85,7 @@ fn inventory<'a>(former: Option<&'a Manifest>, topics: &[BackedUpTopic]) -> Inve
         has_settings: true,
         hidden_groups: Vec::new(),
         hidden_topics: Ok(0),
+        may_read_schemas: true,
         unfinished_commits: BTreeSet::new(),
         inexact_queues: Vec::new(),
         missing_dead_letter_topics: Vec::new(),
@@ -100,7 +101,6 @@ fn log<'a>(
     LogFacts {
         name: name(topic),
         former: Some(former),
-        log_start: offsets.start,
         wanted: offsets,
         is_without_remote: false,
         is_replaced: false,
@@ -191,7 +191,7 @@ fn only_a_copied_history_can_be_dropped() {
     check(&verdict, &[backup::DROPPED_HISTORY]);
     assert!(verdict.names_record("t2", 0, 0));
 
-    let verdict = of_manifest(&former, true);
+    let verdict = of_manifest(&former, None);
     check(&verdict, &[backup::ONLY_IN_STORE]);
     assert!(verdict.names_record("t3", 0, 0));
 }
@@ -215,28 +215,37 @@ fn user_with_fewer_rights_needs_prune() {
 }
 
 #[test]
-fn incomplete_first_backup_only_warns() {
+fn backup_that_the_user_can_complete_is_refused() {
     let facts = InventoryFacts {
         has_access: false,
         has_settings: false,
         hidden_topics: Ok(2),
-        unfinished_commits: BTreeSet::from(["import".to_owned()]),
+        unfinished_commits: BTreeSet::from([ProducerId::new(7)]),
+        may_read_schemas: false,
         inexact_queues: vec!["mails".to_owned()],
         missing_dead_letter_topics: vec!["dead".to_owned()],
         ..inventory(None, &[])
     };
     let expected = [
         backup::UNFINISHED_COMMIT,
+        backup::HIDDEN_SCHEMAS,
         backup::INEXACT_QUEUE,
         backup::MISSING_DEAD_LETTERS,
         backup::HIDDEN_TOPICS,
     ];
     check(&facts.verdict(), &expected);
-    assert!(facts.verdict().rule(&[]).refusals.is_empty());
+    assert_eq!(facts.verdict().rule(&[PRUNE]).refusals.len(), 3);
+    let accepted = ["unfinished-commit", "hidden-schemas", "hidden-topics"];
+    assert!(facts.verdict().rule(&accepted).refusals.is_empty());
 
     let facts = InventoryFacts { hidden_topics: Err("denied".to_owned()), ..inventory(None, &[]) };
     check(&facts.verdict(), &[backup::UNCOUNTED_TOPICS]);
-    check(&of_manifest(&manifest(Vec::new()), false), &[backup::HIDDEN_SCHEMAS]);
+    assert_eq!(facts.verdict().rule(&[]).refusals.len(), 1);
+
+    check(&of_cut(None), &[]);
+    let verdict = of_cut(Some("topic totals was compacted".to_owned()));
+    check(&verdict, &[backup::PARTIAL_TRANSACTIONS]);
+    assert_eq!(verdict.rule(&[]).refusals.len(), 1);
 }
 
 #[test]
@@ -248,7 +257,7 @@ fn copy_is_kept_only_if_the_log_continues_it() {
         (4..6, false, &[], Some(4)),
         (0..9, false, &[], Some(2)),
         (6..9, false, &[], None),
-        (7..9, false, &[backup::UNCOPIED_RECORDS], None),
+        (7..9, false, &[], None),
         (2..5, false, &[backup::LOST_RECORDS], None),
         (2..9, true, &[backup::LOST_RECORDS], None),
     ];
@@ -320,26 +329,35 @@ fn dropped_records_share_one_message() {
 }
 
 #[test]
-fn deletions_by_kafka_streams_are_no_loss() {
-    for (name, retention_ms, retention_bytes, is_loss) in [
-        ("app-words-repartition", "-1", "-1", false),
-        ("app-words-repartition", "1000", "-1", true),
-        ("app-words-repartition", "-1", "1000", true),
-        ("words", "-1", "-1", true),
+fn only_processed_records_of_kafka_streams_are_no_loss() {
+    for (name, group, offset, is_loss) in [
+        ("app-words-repartition", "app", 7, false),
+        ("app-orders-subscription-response-topic", "app", 9, false),
+        ("app-words-repartition", "app", 6, true),
+        ("app-words-repartition", "readers", 9, true),
+        ("seats-repartition", "seats", 9, true),
+        ("app-words", "app", 9, true),
     ] {
+        let name = TopicName::new(name).unwrap();
         let with_offsets = |offsets| {
-            let settings = [("retention.ms", retention_ms), ("retention.bytes", retention_bytes)];
-            BackedUpTopic {
-                name: TopicName::new(name).unwrap(),
-                settings: settings.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
-                ..topic(1, vec![copy(offsets)])
-            }
+            manifest(vec![BackedUpTopic { name: name.clone(), ..topic(1, vec![copy(offsets)]) }])
         };
         let former = with_offsets(0..4);
-        let mut verdict = log(&former, &former.partitions[0], 7..9).verdict();
-        let later = manifest(vec![with_offsets(7..9)]);
-        verdict.extend(losses::verdict(&manifest(vec![former]), &later));
+        let mut later = with_offsets(7..9);
+        let offsets = vec![GroupOffset {
+            topic: name.clone(),
+            partition: 0,
+            offset,
+            leader_epoch: 0,
+            metadata: String::new(),
+            commit_time: 0,
+            entries: None,
+        }];
+        later.groups.push(BackedUpGroup { name: group.to_owned(), offsets, queue: None });
+        let mut verdict = of_manifest(&later, Some(&former));
+        verdict.extend(losses::verdict(&former, &later));
         let losses = [backup::UNCOPIED_RECORDS, backup::DROPPED_RECORDS];
         check(&verdict, if is_loss { &losses } else { &[] });
+        assert!(verdict.rule(&[]).refusals.is_empty());
     }
 }

@@ -58,15 +58,25 @@ fn other_users_back_up_only_what_they_may_read() {
     secured
         .run_as("billing", "backup create b --without-users --topic ledger")
         .failed(1, &["lacks the right"]);
-    let ran = secured.run_as("billing", "backup create c --without-users --output json").good();
+    let create = "backup create c --without-users --output json";
+    secured.run_as("billing", create).failed(1, &["[uncounted-topics]", "--topic"]);
+    let ran = secured.run_as("billing", &format!("{create} --topic orders")).good();
     let created = ran.json();
     assert_eq!((&created["topics"], created["users"].is_null()), (&1.into(), true));
-    assert!(ran.stderr.contains("there may be others"), "{ran:?}");
     assert!(!ran.stderr.contains("not checked"), "a first backup needs no check: {ran:?}");
 
     secured.add("most", "--read * --monitor");
-    secured.run("acl add most all --topic ledger --deny").good();
-    let ran = secured.run_as("most", "backup create d --without-users").good();
+    // Neither an internal topic nor the trash counts as hidden.
+    secured.run("consume orders --group readers").good();
+    secured.run("topic create scratch").good();
+    secured.run("produce scratch").good();
+    secured.run("topic delete scratch --yes").good();
+    let create = "backup create d --without-users";
+    assert_eq!(secured.run_as("most", create).good().stderr, "");
+    secured.run("topic create secrets").good();
+    secured.run("acl add most all --topic secrets --deny").good();
+    secured.run_as("most", create).failed(1, &["lacks 1 topic", "--accept hidden-topics"]);
+    let ran = secured.run_as("most", &format!("{create} --accept hidden-topics")).good();
     assert!(ran.stderr.contains("lacks 1 topic"), "{ran:?}");
 }
 
@@ -94,12 +104,12 @@ fn user_with_fewer_rights_drops_no_group_and_no_setting() {
     for group in ["billing", "auditors"] {
         secured.run(&format!("consume orders --group {group}")).good();
     }
-    let create = "backup create backup --without-users --output json";
+    let create = "backup create backup --without-users --topic orders --output json";
     assert_eq!(secured.run(create).good().json()["groups"], 2);
     secured.run_as("billing", create).failed(1, &["would lose 1 group", "auditors", "--prune"]);
     let pruned = secured.run_as("billing", &format!("{create} --prune")).good().json();
     assert_eq!(pruned["groups"], 1);
-    // A deleted group leaves without a question, as does a group that has expired.
+    // A deleted group leaves without a question.
     secured.run("group delete billing --yes").good();
     assert_eq!(secured.run_as("billing", create).good().json()["groups"], 0);
 
@@ -110,14 +120,15 @@ fn user_with_fewer_rights_drops_no_group_and_no_setting() {
 }
 
 #[test]
-fn backup_says_that_it_lacks_forbidden_schemas() {
+fn backup_without_its_schemas_is_refused() {
     let secured = Secured::start();
     secured.run("topic create orders").good();
     secured.write("order.avsc", r#""string""#);
     secured.run("schema add orders-value order.avsc").good();
     secured.add("billing", "--read orders");
-    let create = "backup create backup --without-users --output json";
-    let ran = secured.run_as("billing", create).good();
+    let create = "backup create backup --without-users --topic orders --output json";
+    secured.run_as("billing", create).failed(1, &["nothing was changed", "--read _schemas"]);
+    let ran = secured.run_as("billing", &format!("{create} --accept hidden-schemas")).good();
     assert!(ran.stderr.contains("lacks the schemas") && ran.json()["topics"] == 1, "{ran:?}");
     secured.run("user grant billing --read _schemas").good();
     assert_eq!(secured.run_as("billing", create).good().json()["topics"], 2);

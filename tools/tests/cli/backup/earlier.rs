@@ -84,6 +84,20 @@ fn each_kind_of_mistake_keeps_a_state() {
 }
 
 #[test]
+fn newest_deletion_always_keeps_a_state() {
+    let site = Site::start();
+    site.run("topic create seats-repartition --config retention.ms=-1").good();
+    for round in 1..=5 {
+        site.produce("seats-repartition", &format!("{round}\n"));
+        update(&site, "backup");
+        site.run("topic delete-records seats-repartition --before end --yes").good();
+        assert_eq!(update(&site, "backup")["kept_state"], 2 * round - 1);
+    }
+    assert_eq!(states(&site, "backup").as_object().unwrap().len(), 5);
+    assert_eq!(values(&restored(&site, "backup", 9), "seats-repartition"), "5\n");
+}
+
+#[test]
 fn deletion_of_imported_records_keeps_a_state() {
     let site = Site::start();
     site.run("topic create quakes").good();

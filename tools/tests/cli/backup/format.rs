@@ -15,6 +15,7 @@ const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup")
 const WITH_QUEUES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-queues");
 const WITH_JOBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-jobs");
 const WITH_EARLIER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-earlier");
+const WITH_CUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-cut");
 
 /// The objects of a backup `--without-remote`, whose second run was interrupted.
 const IN_BUCKET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-bucket");
@@ -77,6 +78,15 @@ fn golden_backup_with_an_earlier_state_is_restored() {
         run(thalweg().args(restore).arg(&data), b"").good();
         assert_eq!(values(&Broker::start(&data), "events"), expected);
     }
+}
+
+/// The second of two committed transactions is beyond the cut.
+#[test]
+fn golden_backup_with_a_later_commit_is_restored() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    restore(Path::new(WITH_CUT), &data).good();
+    assert_eq!(values(&Broker::start(&data), "events"), "one\nthree\n");
 }
 
 #[test]

@@ -13,6 +13,7 @@ mod format;
 mod memory;
 mod mirrors;
 mod moves;
+mod pipelines;
 mod queues;
 mod refusals;
 mod resuming;

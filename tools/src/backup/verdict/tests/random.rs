@@ -173,7 +173,7 @@ impl Update<'_> {
             records.insert(id, copied);
         }
         let manifest = manifest(topics.into_values().collect());
-        self.verdict.extend(verdict::of_manifest(&manifest, true));
+        self.verdict.extend(verdict::of_manifest(&manifest, former));
         if let Some(former) = former {
             self.verdict.extend(losses::verdict(former, &manifest));
         }
@@ -204,7 +204,6 @@ impl Update<'_> {
         let facts = LogFacts {
             name,
             former,
-            log_start: log.start,
             wanted: start..log.end,
             is_without_remote: self.is_without_remote && is_tiered(id.0),
             is_replaced: is_replaced && !is_unreadable,
