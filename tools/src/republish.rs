@@ -51,7 +51,7 @@ impl RepublishArgs {
             places: records,
             target: to,
             kind: if *as_jobs { CopyKind::Job } else { CopyKind::Record },
-            skips_schema_check: *yes,
+            is_confirmed: *yes,
         };
         let done = runtime()?.block_on(async {
             republish(&connect.client()?, &Publisher::default(), request).await

@@ -24,9 +24,10 @@ impl TopicConfig {
         config
     }
 
-    /// Whether nobody has set `retention.ms`, for the topic or for all topics.
-    pub fn has_default_retention(broker: &TopicOverrides, own: &BTreeMap<String, String>) -> bool {
-        !broker.contains_key("retention.ms") && !own.contains_key("retention.ms")
+    /// Whether `retention.ms` has its built-in value. That value proves no decision even where it
+    /// is set: the protection of a topic stores it, and Kafka's sample files have it.
+    pub fn has_default_retention(&self) -> bool {
+        self.retention_ms == Self::default().retention_ms
     }
 
     /// The values of the settings that decide which records are kept, by name.

@@ -75,17 +75,15 @@ pub struct PartitionSettings {
     pub mirror: MirrorSettings,
     /// False for an internal topic, which no queue can read.
     pub may_have_jobs: bool,
-    /// Whether neither the topic nor the defaults of the cluster or a broker set `retention.ms`.
+    /// See [`TopicConfig::has_default_retention`].
     pub has_default_retention: bool,
 }
 
 impl PartitionSettings {
     /// Resolves the settings: the topic's own ones, then the broker's defaults.
     pub fn of_topic(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> Self {
-        let mut settings = Self::new(broker, &TopicConfig::resolve(&broker.topic_defaults, own));
-        settings.has_default_retention =
-            TopicConfig::has_default_retention(&broker.topic_defaults, own);
-        settings
+        let topic = TopicConfig::resolve(&broker.topic_defaults, own);
+        Self { has_default_retention: topic.has_default_retention(), ..Self::new(broker, &topic) }
     }
 
     /// The settings of a topic whose defaults are resolved already.

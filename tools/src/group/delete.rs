@@ -61,6 +61,9 @@ impl DeleteArgs {
             if details.hidden_topics > 0 {
                 offsets = format!("{offsets} and {}", hidden_offsets(details.hidden_topics));
             }
+            if is_queue {
+                offsets += " (retention then deletes its unfinished jobs, too)";
+            }
             let noun = if is_queue { "queue" } else { "group" };
             let what = format!("{noun} {} with its {offsets}", printable(&self.group));
             confirm(console, &what, kinds.noun(), &self.group)?;

@@ -101,7 +101,7 @@ pub(crate) struct ProduceArgs {
     keep_partitions: bool,
 
     /// Publish records without a schema although the topic has a subject, and copies whose schema
-    /// ids name other schemas here
+    /// ids name other schemas here, or that may override newer values in a compacted topic
     #[arg(long)]
     yes: bool,
 
@@ -290,7 +290,7 @@ impl ProduceArgs {
             partition: self.partition,
             keeps_partitions: self.keep_partitions,
             encoders: Encoders::default(),
-            skips_schema_check: self.yes || self.format == Format::Bytes,
+            is_confirmed: self.yes || self.format == Format::Bytes,
         };
         shape.check()?;
         Ok(shape)

@@ -160,9 +160,8 @@ impl<'a, S: Sink> Run<'a, S> {
                 .draft(line)
                 .map_err(|problem| self.failed(position, Failure::failed(problem)))?;
             let Some(draft) = draft else { continue };
-            if let Some(warning) = self.copy_check.override_warning(self.shape, line, &draft) {
-                self.progress.note(&format!("warning: {warning}"));
-            }
+            let checked = self.copy_check.check_override(self.shape, line, &draft);
+            checked.map_err(|failure| self.failed(position, failure))?;
             let warnings = self.schemas.check(self.shape, &draft).await;
             for warning in warnings.map_err(|failure| self.failed(position, failure))? {
                 let position = self.input.describe(position);

@@ -11,6 +11,7 @@ use thalweg_operations::{Warned, values};
 
 use super::target::QueueNameArgs;
 use crate::complete;
+use crate::confirm::consent_to;
 use crate::connect::Connect;
 
 /// Options of `thalweg queue create`.
@@ -43,6 +44,9 @@ pub(crate) struct AlterArgs {
     /// A setting to reset to the value of a new queue; may be given several times
     #[arg(long = "reset", value_name = "KEY")]
     resets: Vec<String>,
+    /// Do not ask for confirmation if the former dead-letter topic loses old letters
+    #[arg(short, long)]
+    yes: bool,
     #[command(flatten)]
     connect: Connect,
 }
@@ -96,12 +100,14 @@ impl CreateArgs {
 
 impl AlterArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let Self { group, options, unordered, resets, connect } = self;
+        let Self { group, options, unordered, resets, yes, connect } = self;
         let mut change = QueueChange { resets, options: options.into() };
         if unordered {
             change.options.ordered = Some(false);
         }
-        let done = queues::alter(&connect.client()?.admin(), &group, &change).await?;
+        let admin = connect.client()?.admin();
+        consent_to(console, queues::losses(&admin, &group, &change).await, yes)?;
+        let done = queues::alter(&admin, &group, &change).await?;
         show("changed", &done, console)
     }
 }

@@ -12,9 +12,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub use thalweg_config::Balance;
-use thalweg_config::{
-    AUTO_CREATE_TOPICS, AppliedDefaults, Defaults, Disagreement, TopicOverrides, TopicRule,
-};
+use thalweg_config::{AUTO_CREATE_TOPICS, AppliedDefaults, Defaults, Disagreement, TopicRule};
 use thalweg_protocol::BrokerId;
 use thalweg_units::{ByteSize, Millis};
 
@@ -132,18 +130,6 @@ impl ClusterSettings {
     pub fn applied_defaults(&self, own: &Defaults) -> AppliedDefaults {
         let reported: Vec<_> = self.reported_defaults().into_values().collect();
         AppliedDefaults::new(self.defaults(BrokerId::NONE), own, &reported)
-    }
-
-    /// The defaults by which logs keep their records. A held built-in retention still counts as not
-    /// set, so that it goes on waiting for queues.
-    pub fn defaults_of_logs(&self, own: &Defaults) -> TopicOverrides {
-        const RETENTION: &str = "retention.ms";
-        let mut entries = BTreeMap::clone(&self.applied_defaults(own).topics());
-        if self.held_defaults().contains(&RETENTION) {
-            let built_in = Defaults::default().value(&Defaults::name_of(RETENTION));
-            entries.retain(|key, value| key != RETENTION || built_in.as_ref() != Some(&*value));
-        }
-        TopicOverrides::stored(entries)
     }
 
     /// The topic settings whose defaults are held.

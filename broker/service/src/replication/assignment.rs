@@ -91,8 +91,7 @@ impl AssignmentOptions {
         let mut settings = PartitionSettings::new(&self.config, &config);
         settings.log.priority = write_priority(topic);
         settings.may_have_jobs = !topic.internal;
-        settings.has_default_retention =
-            TopicConfig::has_default_retention(defaults, &topic.configs);
+        settings.has_default_retention = config.has_default_retention();
         // A merge reads its copies back.
         if self.table.has_lost_metadata() && !topic.internal || topic.merge().is_some() {
             settings.keep_all_records();
@@ -226,7 +225,7 @@ impl Assignment {
     /// Returns whether the defaults for topics have changed.
     fn adopt_defaults(&mut self, image: &Image) -> bool {
         let own = Defaults::of_broker(&self.options.config);
-        let defaults = image.settings().defaults_of_logs(&own);
+        let defaults = image.settings().applied_defaults(&own).topics();
         std::mem::replace(&mut self.defaults, defaults) != self.defaults
     }
 

@@ -10,6 +10,7 @@ use super::draft::Draft;
 use super::json;
 use super::plain::PlainParts;
 use super::shape::{Format, LineFormat};
+use crate::remedy::PUBLISH_ANYWAY;
 use crate::topics::Demands;
 use crate::{Failure, FailureKind, values};
 
@@ -87,18 +88,21 @@ impl TopicRules {
         self.refused_parts.overlaps(parts)
     }
 
-    /// A warning if the line is a copied record, and the topic may have newer records of
-    /// the same keys.
-    pub(super) fn override_warning(&self, shape: &LineFormat, line: &[u8]) -> Option<String> {
+    /// Fails if the line is a copied record, and the topic may have newer records of the same keys.
+    pub(super) fn check_override(&self, shape: &LineFormat, line: &[u8]) -> Result<(), Failure> {
         let overrides =
             self.may_have_keys && shape.format == Format::Json && json::is_printed(line);
-        overrides.then(|| {
-            format!(
-                "topic {} is compacted, so these copies override any newer values and tombstones \
-                 of their keys; restore records to an empty topic",
-                shape.topic
-            )
-        })
+        if !overrides || shape.is_confirmed {
+            return Ok(());
+        }
+        let cause = format!(
+            "topic {} is compacted, so these copies would override any newer values and \
+             tombstones of their keys",
+            shape.topic
+        );
+        Err(Failure::new(FailureKind::Conflict, cause)
+            .with_hint("restore records to an empty topic")
+            .with_hint(PUBLISH_ANYWAY))
     }
 
     /// Fails if the topic or the partition does not exist.

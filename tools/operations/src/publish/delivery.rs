@@ -53,8 +53,8 @@ pub(super) async fn deliver(
             unsent.push(line);
             continue;
         }
-        copy_warnings.extend(copy_check.override_warning(shape, &part, &draft));
         let checked = async {
+            copy_check.check_override(shape, &part, &draft)?;
             for warning in copy_check.warnings(&draft, kept).await? {
                 copy_warnings.push(format!("{}: {warning}", body.name(line)));
             }

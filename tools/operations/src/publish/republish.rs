@@ -41,7 +41,7 @@ pub struct CopyRequest<'a> {
     pub target: &'a str,
     pub kind: CopyKind,
     /// As in [`LineFormat`].
-    pub skips_schema_check: bool,
+    pub is_confirmed: bool,
 }
 
 impl CopyKind {
@@ -88,7 +88,7 @@ async fn copy(
     publisher: &Publisher,
     request: CopyRequest<'_>,
 ) -> Result<Warned<Vec<Republished>>, Failure> {
-    let CopyRequest { source, places, target, kind, skips_schema_check } = request;
+    let CopyRequest { source, places, target, kind, is_confirmed } = request;
     let places: BTreeSet<RecordAddress> = places.iter().copied().collect();
     if !(1..=REPUBLISHED_MAX).contains(&places.len()) {
         return Err(Failure::usage(format!(
@@ -97,7 +97,7 @@ async fn copy(
             values::grouped(places.len())
         )));
     }
-    let shape = LineFormat { skips_schema_check, ..LineFormat::new(target) };
+    let shape = LineFormat { is_confirmed, ..LineFormat::new(target) };
     let rules = TopicRules::fetch(client, &shape).await?;
     let source_partitions = client.admin().describe_topic_metadata(source).await?.partitions.len();
     let read = |place: RecordAddress| {

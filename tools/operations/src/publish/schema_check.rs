@@ -7,7 +7,7 @@
 //! | is new, and has no schema although its topic has a subject | refused |
 //! | is a copy or a tombstone without that schema, or the topic counts such records | a warning |
 //!
-//! [`LineFormat::skips_schema_check`] is the user's consent to all of these.
+//! [`LineFormat::is_confirmed`] is the user's consent to all of these.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -111,7 +111,7 @@ impl SchemaCheck {
         draft: &Draft<'_>,
     ) -> Result<Vec<String>, Failure> {
         let mut warnings = Vec::new();
-        if shape.skips_schema_check {
+        if shape.is_confirmed {
             return Ok(warnings);
         }
         if draft.meanings.key.is_some() || draft.meanings.value.is_some() {

@@ -91,14 +91,15 @@ impl CopyCheck {
         Self { keys: self.keys.map(|keys| keys.sharing(time, samples)), ..self }
     }
 
-    /// Warns if the first value is a copy. Copying a line is the advised way to make a tombstone.
-    pub fn override_warning(
+    /// Fails if the first value is a copy that overrides others. Copying a line is the advised way to make a tombstone.
+    pub fn check_override(
         &mut self,
         shape: &LineFormat,
         line: &[u8],
         draft: &Draft<'_>,
-    ) -> Option<String> {
-        self.rules.take_if(|_| draft.value.is_some())?.override_warning(shape, line)
+    ) -> Result<(), Failure> {
+        let rules = self.rules.take_if(|_| draft.value.is_some());
+        rules.map_or(Ok(()), |rules| rules.check_override(shape, line))
     }
 
     /// Gives each kind of warning only once. `kept` is the partition that the record keeps. Fails

@@ -69,8 +69,9 @@ pub struct LineFormat {
     /// Whether a whole record goes to the partition that it names.
     pub keeps_partitions: bool,
     pub encoders: Encoders,
-    /// Whether the user accepts records that the topic's readers may misread, or fail to decode.
-    pub skips_schema_check: bool,
+    /// Whether the user accepts records that the topic's readers may misread or fail to decode, and
+    /// copies that override newer values.
+    pub is_confirmed: bool,
 }
 
 impl Format {
@@ -94,7 +95,7 @@ impl LineFormat {
             partition: None,
             keeps_partitions: false,
             encoders: Encoders::default(),
-            skips_schema_check: false,
+            is_confirmed: false,
         }
     }
 

@@ -18,7 +18,7 @@ mod position;
 mod redrive;
 mod topics;
 
-pub use change::{QueueChange, QueueDone, QueueRequest, alter, create};
+pub use change::{QueueChange, QueueDone, QueueRequest, alter, create, losses};
 pub use difference::{ChangedQueueSetting, QueueDifference};
 pub use group::{list, require};
 pub use job_changes::{ChangedJob, ChangedJobs, JobChoice, SkipRequest, retry, skip};

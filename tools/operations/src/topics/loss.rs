@@ -156,6 +156,22 @@ pub fn losses_by_offset(topic: &str, offset: Offset, preview: &DeletionPreview) 
     }))
 }
 
+/// The loss if a topic is no longer the dead-letter topic of a queue, which has kept the letters
+/// from the default retention.
+pub(crate) async fn losses_of_letters(admin: &Admin, name: &str) -> Result<Vec<String>, Failure> {
+    let topic = match admin.describe_topic(name).await {
+        Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => return Ok(Vec::new()),
+        topic => topic?,
+    };
+    let config = resolve(&topic, &NewValues::new());
+    if !config.has_default_retention() || !config.cleanup_policy.deletes() {
+        return Ok(Vec::new());
+    }
+    let effect = by_age(admin, &topic, config.retention_ms.unsigned_abs(), true).await;
+    let effect = effect.map(|effect| format!("no longer holds dead letters, and {effect}"));
+    Ok(sentences(&topic, effect.as_slice()))
+}
+
 /// The effects of a merge on the newer topic, whose records it appends to the deleted topic.
 #[derive(Debug, Default)]
 pub struct MergeEffects {
@@ -235,12 +251,8 @@ fn new_values<'a>(
     })
 }
 
-fn source_of(topic: &DescribedTopic, key: &str) -> Option<ConfigSource> {
-    topic.configs.iter().find(|config| config.key == key).map(|config| config.source)
-}
-
 fn sets_itself(topic: &DescribedTopic, key: &str) -> bool {
-    source_of(topic, key) == Some(ConfigSource::Topic)
+    topic.configs.iter().any(|config| config.key == key && config.source == ConfigSource::Topic)
 }
 
 /// A topic without records loses nothing.
@@ -309,9 +321,8 @@ async fn by_settings(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> 
             Restriction::NoTiering => Some(by_end_of_tiering(admin, topic).await),
         });
     }
-    let has_default = source_of(topic, RETENTION_MS) == Some(ConfigSource::Default);
-    if effects.is_empty() && has_default && is_named(RETENTION_MS) && after.cleanup_policy.deletes()
-    {
+    let ends_holds = before.has_default_retention() && !after.has_default_retention();
+    if effects.is_empty() && ends_holds && after.cleanup_policy.deletes() {
         effects
             .extend(by_end_of_holds(admin, topic, before.retention_ms, after.retention_ms).await);
     }

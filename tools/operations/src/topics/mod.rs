@@ -35,6 +35,7 @@ pub use list::{
     ListedTopic, TopicContent, TopicNames, TopicSummary, count_hidden, is_pattern, list,
     list_with_store, select,
 };
+pub(crate) use loss::losses_of_letters;
 pub use loss::{MergeEffects, losses, losses_by_defaults, losses_by_offset, merge_effects};
 pub use protection::{has_protection, refuse_protected, retention_to_keep};
 pub use settings::{MINIMUM, insync_replicas_min, refuse_seconds, seconds_refusal};

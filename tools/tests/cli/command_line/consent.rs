@@ -77,6 +77,21 @@ fn change_that_loses_nothing_asks_nothing() {
 }
 
 #[test]
+fn releasing_old_dead_letters_needs_yes() {
+    let (_folder, broker) = broker();
+    run(&broker, "topic create letters").good();
+    run(&broker, "queue create mail --topic jobs --create-topics --dead-letter-topic letters")
+        .good();
+    feed(&broker, "produce letters --format json", OLD_RECORD).good();
+    for option in ["--no-dead-letters", "--dead-letter-topic other"] {
+        run(&broker, &format!("queue alter mail {option}")).failed(2, &["Topic letters", "--yes"]);
+    }
+    run(&broker, "queue alter mail --dead-letter-topic letters --attempts 3").good();
+    run(&broker, "queue alter mail --dead-letter-topic other --yes").good();
+    run(&broker, "queue alter mail --no-dead-letters").good();
+}
+
+#[test]
 fn longer_retention_that_ends_a_hold_needs_yes() {
     let (_folder, broker) = broker();
     run(&broker, "queue create mail --topic jobs --create-topics").good();

@@ -89,6 +89,14 @@ fn default_retention_waits_for_jobs_and_dead_letters() {
 }
 
 #[test]
+fn protecting_a_topic_deletes_no_job() {
+    let mut days = Days::start("--config deletion.protection=true");
+    days.publish("", "a:waiting\n");
+    days.pass_retention();
+    assert_eq!(days.records("jobs"), "waiting\n");
+}
+
+#[test]
 fn restart_deletes_no_job() {
     let mut days = Days::start("");
     days.publish("", "a:waiting\n");

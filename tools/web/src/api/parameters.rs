@@ -1,5 +1,6 @@
 //! Helps handlers to read their parameters.
 
+use schemars::JsonSchema;
 use serde::Deserialize;
 use thalweg_operations::Wording;
 
@@ -20,4 +21,12 @@ pub(super) fn parsed<T, E: Into<Wording>>(
     parse(text).map_err(|problem| {
         HttpError::invalid(problem.into().after(&format!("invalid parameter `{name}`: ")))
     })
+}
+
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct Consent {
+    /// Make the change although it deletes records or copies of them, or moves the keys of a
+    /// compacted topic or an ordered backlog.
+    pub(super) yes: bool,
 }

@@ -15,7 +15,7 @@ use thalweg_operations::topics::{
 };
 use thalweg_operations::{Warned, values};
 
-use super::parameters::{NoParameters, parsed};
+use super::parameters::{Consent, NoParameters, parsed};
 use crate::caller::Caller;
 use crate::error::HttpError;
 use crate::extract::{JsonBody, Path, Query};
@@ -77,14 +77,6 @@ async fn describe(
     let limits = topics::find_limits(&admin, &topic).await;
     let clients = clients::of_topic(&admin, &topic.name).await;
     Ok(Json(TopicDescription::of(topic, &sources, &tiers, validation, clients, limits)))
-}
-
-#[derive(Default, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-struct Consent {
-    /// Make the change although it deletes records or copies of them, or moves the keys of a
-    /// compacted topic or an ordered backlog.
-    yes: bool,
 }
 
 async fn alter(

@@ -149,15 +149,6 @@ fn removal_of_the_last_broker_with_a_default_holds_it() {
 }
 
 #[test]
-fn held_built_in_retention_still_waits_for_queues() {
-    let mut cluster = ControllerCluster::with_partition(&[]);
-    cluster.report_on_all(&[]);
-    cluster.report_on_all(&[(RETENTION, "2000")]);
-    let own = Defaults::from_entries([(RETENTION, "2000")]);
-    assert!(cluster.image.settings().defaults_of_logs(&own).is_empty());
-}
-
-#[test]
 fn report_of_an_earlier_start_is_refused() {
     let mut cluster = ControllerCluster::of(2);
     let broker = id(2);

@@ -250,22 +250,27 @@ fn misdivided_input_is_refused_before_its_first_record() {
 }
 
 #[test]
-fn copies_into_a_used_compacted_topic_warn() {
-    const WARNING: &str = "override any newer values";
+fn copies_into_a_used_compacted_topic_need_consent() {
+    const REFUSAL: &str = "override any newer values";
     const COPY: &str = r#"{"offset":0,"key":"k","value":"old"}"#;
     let api = Api::start(1);
-    let warns = |topic: &str, line: &str| {
-        let ran = api.broker.run_with(&["produce", topic, "--format", "json"], line.as_bytes());
-        ran.good().stderr.contains(WARNING)
+    let produce = |arguments: &[&str], line: &str| {
+        api.broker
+            .run_with(&[&["produce", "--format", "json"], arguments].concat(), line.as_bytes())
     };
     api.run("topic create table -p 1 -c cleanup.policy=compact");
-    assert_eq!([warns("table", COPY), warns("table", COPY)], [false, true]);
-    assert!(!warns("table", r#"{"key":"k","value":"new"}"#));
-    assert_eq!([warns("events", COPY), warns("events", COPY)], [false, false]);
+    produce(&["table"], COPY).good();
+    produce(&["table"], r#"{"key":"k","value":"new"}"#).good();
+    produce(&["table"], COPY).failed(1, &[REFUSAL, "--yes"]);
+    assert_eq!(api.broker.run(&["consume", "table"]).good().stdout, "old\nnew\n");
+    produce(&["table", "--yes"], COPY).good();
+    produce(&["events"], COPY).good();
+    produce(&["events"], COPY).good();
 
     api.run("topic alter events -c cleanup.policy=compact --yes");
-    let answer = api.publish("format=json", LINES, COPY).good().json();
-    assert!(answer["warnings"].to_string().contains(WARNING), "{answer}");
+    let answer = api.publish("format=json", LINES, COPY).json();
+    assert!(answer["error"].to_string().contains(REFUSAL), "{answer}");
+    api.publish("format=json&yes=true", LINES, COPY).good();
 }
 
 #[test]

@@ -16,7 +16,7 @@ use super::acknowledge::{
 use super::jobs::{RedriveQuery, jobs, letters, redrive, retry, skip};
 use super::receive::{ReceiveQuery, receive};
 use crate::api::groups::GroupFilter;
-use crate::api::parameters::NoParameters;
+use crate::api::parameters::{Consent, NoParameters};
 use crate::caller::Caller;
 use crate::error::HttpError;
 use crate::extract::{JsonBody, Path, Query};
@@ -35,6 +35,7 @@ fn queue_routes() -> Vec<Route> {
             .response::<Warned<QueueDone>>(StatusCode::OK),
         Route::patch("/v1/queues/{group}", alter)
             .named("alterQueue", "Change the settings of a queue, or add topics")
+            .query::<Consent>()
             .body::<QueueChange>()
             .response::<Warned<QueueDone>>(StatusCode::OK),
         Route::get("/v1/queues", list)
@@ -123,10 +124,17 @@ async fn create(
 async fn alter(
     caller: Caller,
     Path(group): Path<String>,
-    _: Query<NoParameters>,
+    Query(Consent { yes }): Query<Consent>,
     JsonBody(change): JsonBody<QueueChange>,
 ) -> Result<Json<Warned<QueueDone>>, HttpError> {
-    Ok(Json(queues::alter(&caller.client().admin(), &group, &change).await?))
+    let admin = caller.client().admin();
+    if !yes {
+        let losses = queues::losses(&admin, &group, &change).await?;
+        if !losses.is_empty() {
+            return Err(HttpError::consent_required(&losses));
+        }
+    }
+    Ok(Json(queues::alter(&admin, &group, &change).await?))
 }
 
 async fn list(

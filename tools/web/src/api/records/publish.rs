@@ -74,7 +74,7 @@ pub(super) struct PublishQuery {
     #[serde(default)]
     keep_partitions: bool,
     /// Publish records without a schema although the topic has a subject, and copies whose schema
-    /// ids name other schemas here.
+    /// ids name other schemas here, or that may override newer values in a compacted topic.
     #[serde(default)]
     yes: bool,
 }
@@ -116,7 +116,7 @@ impl PublishQuery {
             partition: self.partition,
             keeps_partitions: self.keep_partitions,
             encoders: Encoders::default(),
-            skips_schema_check: self.yes || self.format == Some(Format::Bytes),
+            is_confirmed: self.yes || self.format == Some(Format::Bytes),
         })
     }
 

@@ -92,7 +92,7 @@ async fn publish(
         places: &places,
         target,
         kind: CopyKind::Record,
-        skips_schema_check: selected.yes.is_some(),
+        is_confirmed: selected.yes.is_some(),
     };
     let copies = republish(caller.client(), &publisher, request).await;
     let needs_consent = copies.as_ref().is_err_and(|it| it.kind() == FailureKind::Conflict);
