@@ -159,9 +159,9 @@ impl ClusterSettings {
             format!(
                 "the configuration of a broker would keep fewer records than before, so {}. If that \
                  is a mistake, correct the configuration and restart. To confirm the change, which \
-                 deletes those records, run `thalweg cluster set --reset {}`",
+                 deletes those records, run `thalweg cluster set --reset {options}`",
                 held.join(", and "),
-                names.join(" --reset ")
+                options = names.join(" --reset ")
             )
         })
     }

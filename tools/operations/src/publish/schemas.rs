@@ -71,7 +71,8 @@ fn lacking<'a>(new: Option<&[u8]>, stored: impl Iterator<Item = &'a [u8]>) -> Op
     stored.filter(|bytes| !may_be_coincidence(bytes)).find_map(schema_id)
 }
 
-/// Notices a copy that a new encoding may have changed, and a key that may miss its earlier records.
+/// Notices a copy that a new encoding may have changed, and a key that may miss its earlier
+/// records.
 #[derive(Debug)]
 pub struct CopyCheck {
     /// The most possible changes of one record so far. A change of every key must not hide the
@@ -91,7 +92,8 @@ impl CopyCheck {
         Self { keys: self.keys.map(|keys| keys.sharing(time, samples)), ..self }
     }
 
-    /// Fails if the first value is a copy that overrides others. Copying a line is the advised way to make a tombstone.
+    /// Fails if the first value is a copy that overrides others. Copying a line is the advised way
+    /// to make a tombstone.
     pub fn check_override(
         &mut self,
         shape: &LineFormat,

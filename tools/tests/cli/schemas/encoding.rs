@@ -232,7 +232,8 @@ fn oldest_keys_of_another_partitioner_are_named() {
     let said = produce(options, &tombstone);
     assert!(said.contains("misses the key in table:1") && !said.contains("override"), "{said}");
     let value = json!({"offset": 1, "key": "a", "value": "x"});
-    assert!(produce(options, &format!("{tombstone}\n{value}")).contains("copies override"));
+    site.run_with(&format!("produce table {options}"), &format!("{tombstone}\n{value}"))
+        .failed(1, &["copies would override"]);
 }
 
 #[test]

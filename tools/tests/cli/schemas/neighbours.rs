@@ -55,16 +55,16 @@ fn integer_key_gets_no_schema_of_another_topic() {
     // Schema 1 with the number 8,192, and also the 64-bit integer 25,198,593.
     const KEY: &str = "AAAAAAGAgAE=";
     // Schema 2 with the order 1.
-    const ORDER: &str = "AAAAAAIC";
+    const ORDER: &str = "\0\0\0\0\x02\x02";
     let site = Site::start();
     site.run("topic create orders counts copies -p 1").good();
     site.add("orders-key", r#""long""#).good();
     site.add("orders-value", &order(&[])).good();
     for (topic, value, is_decoded) in
-        [("orders", "eA==", true), ("counts", "eA==", false), ("copies", ORDER, true)]
+        [("orders", "x", true), ("counts", "x", false), ("copies", ORDER, true)]
     {
-        let record = json!({"key_base64": KEY, "value_base64": value});
-        site.run_with(&format!("produce {topic} --format json"), &record.to_string()).good();
+        let record = json!({"key_base64": KEY, "value": value});
+        site.run_with(&format!("produce {topic} --format json --yes"), &record.to_string()).good();
         let read = site.run(&format!("consume {topic} --format json")).good().json();
         assert_eq!(read["key"] == "8192", is_decoded, "{topic}: {read}");
     }

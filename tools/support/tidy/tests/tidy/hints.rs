@@ -56,8 +56,8 @@ fn string_literals(code: &str) -> Vec<(usize, &str)> {
     literals
 }
 
-/// Several words between backticks, except a line of a file, and each `thalweg` with a subcommand in
-/// the other text, up to the end of its line or column.
+/// Several words between backticks, except a line of a file, and each `thalweg` with a subcommand
+/// in the other text, up to the end of its line or column.
 fn commands(literal: &str) -> impl Iterator<Item = &str> {
     literal.split('`').enumerate().filter_map(|(index, part)| {
         if index % 2 == 1 {

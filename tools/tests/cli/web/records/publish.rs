@@ -269,7 +269,7 @@ fn copies_into_a_used_compacted_topic_need_consent() {
 
     api.run("topic alter events -c cleanup.policy=compact --yes");
     let answer = api.publish("format=json", LINES, COPY).json();
-    assert!(answer["error"].to_string().contains(REFUSAL), "{answer}");
+    assert!(answer["message"].to_string().contains(REFUSAL), "{answer}");
     api.publish("format=json&yes=true", LINES, COPY).good();
 }
 
