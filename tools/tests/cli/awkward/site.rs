@@ -144,7 +144,8 @@ impl AwkwardCluster {
             ran.stderr.contains("open transaction from offset 7")
         });
         source.run("transaction abort import --yes").good();
-        self.run(&promote).good();
+        // The group also has offsets in the damaged topic, which has no mirror.
+        self.run(&format!("{promote} --accept group-partly-copied")).good();
         self.topics = self.topics.into_iter().map(AwkwardTopic::restored).collect();
         self
     }

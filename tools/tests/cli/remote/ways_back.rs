@@ -82,7 +82,8 @@ impl Site {
 /// Gives each offset an object of its own, whose record has the offset as its value.
 fn store(broker: &Broker, offsets: std::ops::Range<i64>) {
     for offset in offsets {
-        broker.run_with(&["produce", "events"], offset.to_string().as_bytes()).good();
+        // Some tests give the topic a subject, which these values do not use.
+        broker.run_with(&["produce", "events", "--yes"], offset.to_string().as_bytes()).good();
         wait_for(&|line| run(broker, line), "saved_end", offset + 1);
     }
 }
