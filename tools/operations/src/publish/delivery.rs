@@ -21,7 +21,6 @@ const WAITING_MAX: usize = 64 * 1024;
 
 /// Sends all records and waits for their outcomes. After a failure no further record is sent, so
 /// that a body does not wait for one delivery timeout after the other.
-#[expect(clippy::too_many_lines, reason = "one loop over the lines, whose steps share all state")]
 pub(super) async fn deliver(
     producer: &Producer,
     shape: &LineFormat,
