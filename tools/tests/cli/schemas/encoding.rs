@@ -232,7 +232,7 @@ fn oldest_keys_of_another_partitioner_are_named() {
     let said = produce(options, &tombstone);
     assert!(said.contains("misses the key in table:1") && !said.contains("override"), "{said}");
     let value = json!({"offset": 1, "key": "a", "value": "x"});
-    site.run_with(&format!("produce table {options}"), &format!("{tombstone}\n{value}"))
+    site.run_with("produce table --format json --partition 1", &format!("{tombstone}\n{value}"))
         .failed(1, &["copies would override"]);
 }
 
