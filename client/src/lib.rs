@@ -114,7 +114,7 @@ pub use thalweg_protocol::native::{
 pub use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DELIVER_AT_HEADER, DirectoryId, ErrorCode, GroupEpoch,
     Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Retry,
-    TimeRange, TimestampMs, TopicId, TopicName, TopicNameError,
+    TimestampMs, TopicId, TopicName, TopicNameError,
 };
 
 pub use admin::{

@@ -55,6 +55,7 @@ described! {
         /// Whether the conditions on the key refer to its decoded text if the key has a schema.
         pub decodes_key: bool,
         /// The range in which the timestamp must lie.
+        #[doc(hidden)]
         pub times: TimeRange,
     }
 }

@@ -49,10 +49,11 @@ pub struct PartitionRange {
     pub partition: PartitionIndex,
     /// From the log start to the high watermark.
     pub log: Range<Offset>,
-    /// The requested offsets that can be read.
+    /// The requested offsets that can be read. Among them, only the records of the
+    /// [requested times](Self::contains_time) belong to the range.
     pub offsets: Range<Offset>,
-    /// The requested times. Records among `offsets` with other timestamps do not belong to the
-    /// range.
+    /// Internal, because the type belongs to the wire protocol.
+    #[doc(hidden)]
     pub times: TimeRange,
     /// The timestamp of the first record, if the range starts at a time.
     pub start_timestamp: Option<TimestampMs>,
@@ -66,6 +67,11 @@ pub struct PartitionRange {
 }
 
 impl PartitionRange {
+    /// Whether a timestamp lies within the requested times.
+    pub fn contains_time(&self, timestamp: TimestampMs) -> bool {
+        self.times.contains(timestamp)
+    }
+
     /// The requested offsets that were deleted. For a start at a time, these are all deleted
     /// offsets, because their times are unknown. [`StartAt::Earliest`] requests them
     /// only if the range ends before the log start.
@@ -79,7 +85,7 @@ impl PartitionRange {
         not_empty(start..self.requested.end.min(self.log.end))
     }
 
-    /// Replaces the start, as for a reader that continues at its position. The `times` stay.
+    /// Replaces the start, as for a reader that continues at its position. The times stay.
     pub fn start_at(&mut self, offset: Offset) {
         self.origin = StartAt::Offset(offset);
         self.start_timestamp = None;

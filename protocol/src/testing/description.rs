@@ -95,7 +95,10 @@ pub(crate) use doc_line;
 /// Implements [`Describe`] and [`Sample`] for a struct.
 macro_rules! describe_struct {
     ($(#[$($attribute:tt)*])* $name:ident {
-        $($(#[doc = $doc:literal])* pub $field:ident: $kind:ty $(= since $since:literal)?,)*
+        $(
+            $(#[doc = $doc:literal])* $(#[doc(hidden)])?
+            pub $field:ident: $kind:ty $(= since $since:literal)?,
+        )*
     }) => {
         impl $crate::testing::Describe for $name {
             const SHAPE: &'static $crate::testing::Shape =

@@ -6,7 +6,7 @@ use thalweg_protocol::{Offset, TimestampMs, TopicId};
 use super::log_range::LogRange;
 use crate::stored::{put_i64, put_option, take_flag, take_i64, take_option};
 
-/// The [start](super) of a group in a partition without a commit.
+/// The start of a group in a partition without a commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Start {
     pub offset: Offset,

@@ -105,7 +105,7 @@ impl LogReader {
         }
     }
 
-    /// Like [`Self::index_keys`], for the [zone maps](crate::index::zone_map).
+    /// Like [`Self::index_keys`], for the zone maps.
     pub fn index_times(&self, options: &KeyIndexOptions) -> Result<KeyIndexStep, ReadError> {
         let view = LogView::of(self, self.log_end());
         let due = view.targets().find(|target| zones::is_due(target, options.segment_bytes_min));

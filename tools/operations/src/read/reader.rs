@@ -122,7 +122,7 @@ impl RangeReader {
                 let next = consumer.next().await;
                 let Some(Ok(record)) = &next else { return next };
                 let is_too_old = |range: &PartitionRange| {
-                    record.offset < range.log.end && !range.times.contains(record.timestamp)
+                    record.offset < range.log.end && !range.contains_time(record.timestamp)
                 };
                 if !self.followed.get(&record.partition).is_some_and(is_too_old) {
                     return next;

@@ -8,8 +8,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use thalweg_client::{
     Client, ConsumerBuilder, DescribedPartition, ErrorCode, Isolation, Offset, PartitionIndex,
-    PartitionRange, StartAt, TimeRange,
+    PartitionRange, StartAt,
 };
+use thalweg_protocol::TimeRange;
 
 use super::positions::Positions;
 use crate::{Failure, FailureKind, MemoryBudget, groups};

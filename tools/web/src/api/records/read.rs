@@ -22,13 +22,14 @@ use futures_util::FutureExt;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::json;
-use thalweg_client::{ConsumeError, StartAt, TimeRange};
+use thalweg_client::{ConsumeError, StartAt};
 use thalweg_operations::Failure;
 use thalweg_operations::export::ExportedRecords;
 use thalweg_operations::read::{
     Encoding, End, EndBefore, Gap, IsolationName, JsonRecord, RangeReader, ReadRequest, Reason,
     Start, StartFrom, record,
 };
+use thalweg_protocol::TimeRange;
 use thalweg_registry_client::Decoder;
 
 use super::download::{Download, FileFormat, FileQuery, TRANSACTION_WAIT};
