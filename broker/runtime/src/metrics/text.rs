@@ -1,12 +1,13 @@
 //! Prometheus' text format, version 0.0.4.
 
 use std::collections::BTreeMap;
+use std::fmt::{Display, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use metrics_exporter_prometheus::formatting::{
-    sanitize_label_value, write_help_line, write_metric_line, write_type_line,
+    sanitize_label_value, write_help_line, write_type_line,
 };
 
 use super::declaration::{Metric, MetricUnit};
@@ -32,16 +33,17 @@ pub(super) fn write_metric(text: &mut String, metric: &Metric, series: &BTreeMap
     if series.is_empty() {
         return;
     }
-    write_help_line(text, metric.name, metric.help);
-    write_type_line(text, metric.name, metric.kind.name());
+    // The declared names include the unit.
+    write_help_line(text, metric.name, None, None, metric.help);
+    write_type_line(text, metric.name, None, None, metric.kind.name());
     for (labels, number) in series {
         match number {
             Number::Whole(whole) => {
-                write_sample(text, metric, None, labels, whole.load(Ordering::Relaxed));
+                write_sample(text, metric, "", labels, whole.load(Ordering::Relaxed));
             }
             Number::Real(bits) => {
                 let real = f64::from_bits(bits.load(Ordering::Relaxed));
-                write_sample(text, metric, None, labels, real);
+                write_sample(text, metric, "", labels, real);
             }
             Number::Samples(histogram) => {
                 write_histogram(text, metric, labels, &histogram.counts());
@@ -53,22 +55,32 @@ pub(super) fn write_metric(text: &mut String, metric: &Metric, series: &BTreeMap
 fn write_histogram(text: &mut String, metric: &Metric, labels: &Labels, counts: &HistogramCounts) {
     let buckets = counts.up_to.iter().map(|(bound, count)| (in_unit(metric.unit, *bound), *count));
     for (bound, count) in buckets.chain([("+Inf".to_owned(), counts.total)]) {
-        let bound = Some(("le", bound));
-        write_metric_line(text, metric.name, Some("bucket"), labels, bound, count, None);
+        let bound = format!("le=\"{bound}\"");
+        write_sample(text, metric, "_bucket", labels.iter().chain([&bound]), count);
     }
-    write_sample(text, metric, Some("sum"), labels, in_unit(metric.unit, counts.sum));
-    write_sample(text, metric, Some("count"), labels, counts.total);
+    write_sample(text, metric, "_sum", labels, in_unit(metric.unit, counts.sum));
+    write_sample(text, metric, "_count", labels, counts.total);
 }
 
-fn write_sample(
+/// The exporter's function for this would escape the labels again for each line.
+fn write_sample<'a>(
     text: &mut String,
     metric: &Metric,
-    suffix: Option<&'static str>,
-    labels: &Labels,
-    value: impl std::fmt::Display,
+    suffix: &str,
+    labels: impl IntoIterator<Item = &'a String>,
+    value: impl Display,
 ) {
-    // The declared names include the unit.
-    write_metric_line(text, metric.name, suffix, labels, None::<(&str, &str)>, value, None);
+    text.extend([metric.name, suffix]);
+    let mut has_labels = false;
+    for label in labels {
+        text.extend([if has_labels { "," } else { "{" }, label]);
+        has_labels = true;
+    }
+    if has_labels {
+        text.push('}');
+    }
+    // Writing to a string cannot fail.
+    _ = writeln!(text, " {value}");
 }
 
 /// Histograms count times in nanoseconds; Prometheus expects seconds.
