@@ -51,7 +51,7 @@ if [ ! -x "$folder/thalweg" ]; then
     # A target folder of its own: Cargo would take this checkout's packages for the old ones, which have the same names.
     # The folder begins with the dependencies that this checkout has compiled.
     built=${CARGO_TARGET_DIR:-target}/debug
-    [ ! -d "$built/deps" ] || tar -c --format posix -C "$built" --exclude '*thalweg*' .fingerprint build deps | tar -x -C "$folder/build/debug"
+    [ ! -d "$built/build" ] || tar -c --format posix -C "$built" --exclude 'build/thalweg*' build | tar -x -C "$folder/build/debug"
     CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false "${CARGO:-cargo}" build --quiet --locked --package thalweg \
         --manifest-path "$folder/source/Cargo.toml" --target-dir "$folder/build" >&2
     mv "$folder/build/debug/thalweg" "$folder/thalweg"

@@ -8,7 +8,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-azurite_version=3.37.0
+azurite_version=3.38.0
 folder=$(mktemp -d)
 server=
 stop() {

@@ -16,7 +16,7 @@ from cluster import Cluster, cluster
 from provider import CLIENT_ID, create_certificate, see_only_the_topic_of_the_analysts, start_broker
 from scene import Scene, expect
 
-PACKAGE = "oidc-provider@9.16.1"
+PACKAGE = "oidc-provider@9.17.0"
 MODULES = Path("target/oidc-provider").resolve()
 SECRET = "a secret: with+signs%"
 

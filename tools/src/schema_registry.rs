@@ -157,7 +157,7 @@ impl KeptBytesNote {
             decoded.as_ref().is_some_and(|it| it.key_json().or(it.value_json()).is_some());
         if !has_schema && decoded.is_some_and(|it| it.error().is_none()) {
             let one_less = |left: usize| left.checked_sub(1);
-            _ = self.checks_left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_less);
+            _ = self.checks_left.try_update(Ordering::Relaxed, Ordering::Relaxed, one_less);
             return;
         }
         let is_first = self.checks_left.swap(0, Ordering::Relaxed) > 0;

@@ -67,7 +67,7 @@ pub const fn u64_bytes(value: u64) -> usize {
         }
         table
     };
-    BYTES[(u64::BITS - value.leading_zeros()) as usize]
+    BYTES[value.bit_width() as usize]
 }
 
 /// Writes the zigzag-encoded `value` at the start of `out`; returns its size in bytes.

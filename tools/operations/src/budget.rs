@@ -40,11 +40,8 @@ impl Reservation {
     #[must_use]
     pub fn try_resize(&mut self, bytes: usize) -> bool {
         let change = |free: usize| (free + self.bytes).checked_sub(bytes);
-        let fits = self
-            .budget
-            .free_bytes
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, change)
-            .is_ok();
+        let fits =
+            self.budget.free_bytes.try_update(Ordering::Relaxed, Ordering::Relaxed, change).is_ok();
         if fits {
             self.bytes = bytes;
         }

@@ -63,7 +63,7 @@ impl Schedule {
 
     fn done(&self, frames: u64) {
         let less = |left: u64| Some(left.saturating_sub(frames));
-        let _ = self.frames_left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
+        let _ = self.frames_left.try_update(Ordering::Relaxed, Ordering::Relaxed, less);
         let sent = self.sent.fetch_add(frames, Ordering::Relaxed) + frames;
         if let Some((began, rate)) = self.rate {
             let due = began + Duration::from_secs(1) * u32::try_from(sent).unwrap() / rate;

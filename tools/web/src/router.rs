@@ -7,7 +7,7 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE, COOKIE, SET_COOKIE, WWW_AUTHENTIC
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn_with_state, map_request};
-use axum::response::{Html, IntoResponse, Redirect, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{MethodRouter, any};
 use axum::{Json, Router};
 use serde_json::{Value, json};
@@ -203,7 +203,7 @@ impl Audience {
                 let (mut parts, _json) = response.into_parts();
                 parts.headers.remove(CONTENT_TYPE);
                 parts.headers.remove("content-length");
-                (parts, Html(pages::error_page(&error).into_string())).into_response()
+                (parts, pages::error_page(&error)).into_response()
             }
         }
     }

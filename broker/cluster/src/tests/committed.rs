@@ -107,7 +107,7 @@ fn superseded_and_unfitting_entries_are_skipped() {
     assert_eq!((reopened.image(), reopened.last()), (log.image(), log.last()));
     for log in [&mut log, &mut reopened] {
         let replay_failures = Arc::new(AtomicU64::new(0));
-        log.count_replay_failures(Counter::from_arc(Arc::clone(&replay_failures)));
+        log.count_replay_failures(Counter::from_arc(replay_failures.clone()));
         assert_eq!(replay_failures.load(Ordering::Relaxed), 1);
     }
 }

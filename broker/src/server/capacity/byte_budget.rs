@@ -52,7 +52,7 @@ impl ByteBudget {
     /// Takes `bytes` if they are free.
     pub(crate) fn try_take(self: &Arc<Self>, bytes: usize) -> Option<ByteShare> {
         let add = |taken: usize| taken.checked_add(bytes).filter(|sum| *sum <= self.bytes_max);
-        self.taken.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).ok()?;
+        self.taken.try_update(Ordering::Relaxed, Ordering::Relaxed, add).ok()?;
         Some(ByteShare { budget: Arc::clone(self), bytes })
     }
 

@@ -129,7 +129,7 @@ mod tests {
             responses: ByteBudget::new(1),
             standing_fetches: ByteBudget::new(1),
             fetch_sessions: ByteBudget::new(1),
-            frame_waits: Counter::from_arc(Arc::clone(&waits)),
+            frame_waits: Counter::from_arc(waits.clone()),
         };
         (memory, waits)
     }

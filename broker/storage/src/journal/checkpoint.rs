@@ -61,13 +61,13 @@ impl JournalCheckpoint {
 
     fn decode(bytes: &[u8]) -> Option<Self> {
         let (mut fields, rows) = bytes.split_at_checked(FIELDS_BYTES)?;
-        let rows = rows.chunks_exact(ROW_BYTES);
+        let (rows, remainder) = rows.as_chunks::<ROW_BYTES>();
         let row = |mut row: &[u8]| (get_partition(&mut row), FrameNumber(row.get_u64()));
-        rows.remainder().is_empty().then(|| Self {
+        remainder.is_empty().then(|| Self {
             id: JournalId(fields.get_u128()),
             start: FrameNumber(fields.get_u64()),
             end: FrameNumber(fields.get_u64()),
-            void_below: rows.map(row).collect(),
+            void_below: rows.iter().map(|bytes| row(bytes)).collect(),
         })
     }
 

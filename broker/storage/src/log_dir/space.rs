@@ -69,7 +69,7 @@ impl FreeSpace {
     pub(super) fn take(&self, bytes: u64, priority: WritePriority) -> bool {
         let floor = priority.floor(self.free_bytes_min);
         let take = |free: u64| (free.saturating_sub(floor) >= bytes).then(|| free - bytes);
-        self.free_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+        self.free_bytes.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
     }
 
     pub(super) fn note_refusal(&self, bytes: u64) {

@@ -50,7 +50,7 @@ impl RecentBudget {
 
     fn try_take(&self, bytes: usize) -> bool {
         let add = |used: usize| Some(used + bytes).filter(|sum| *sum <= self.bytes_max);
-        self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok()
+        self.used.try_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok()
     }
 }
 

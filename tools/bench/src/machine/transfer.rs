@@ -109,7 +109,7 @@ pub(super) fn copy() -> Transfer {
 }
 
 fn fill(target: &mut [u8], batch: &[u8]) {
-    for chunk in target.chunks_exact_mut(BATCH_BYTES) {
+    for chunk in target.as_chunks_mut::<BATCH_BYTES>().0 {
         chunk.copy_from_slice(batch);
     }
 }

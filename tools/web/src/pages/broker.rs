@@ -1,7 +1,7 @@
 //! The pages `/brokers` and `/brokers/N`: all brokers, and the disks and the settings of each.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::broker_state::Fullness;
 use thalweg_operations::cluster::{self, BrokerDescription, BrokerStatus, ShownSetting};
 use thalweg_operations::monitor::MonitoredBroker;
@@ -44,7 +44,7 @@ async fn list(viewer: Viewer) -> Response {
 }
 
 /// The state of a broker as a badge.
-pub(super) fn state(snapshot: &Snapshot, it: &MonitoredBroker) -> Markup {
+pub(super) fn state(snapshot: &Snapshot, it: &MonitoredBroker) -> Html {
     let (tone, state) = match it.health.health {
         _ if snapshot.silence.is_some() => (Tone::Unknown, "unknown"),
         "sick" if it.health.has_full_disk => (Tone::Bad, "disk full"),
@@ -85,7 +85,7 @@ async fn page(viewer: Viewer, Path(id): Path<i32>) -> Result<Response, HttpError
     Ok(viewer.page(head, &body))
 }
 
-fn summary(snapshot: &Snapshot, id: i32) -> Markup {
+fn summary(snapshot: &Snapshot, id: i32) -> Html {
     html! {
         @if let Some(it) = snapshot.brokers().find(|it| it.broker == id) {
             (state(snapshot, it))
@@ -97,7 +97,7 @@ fn summary(snapshot: &Snapshot, id: i32) -> Markup {
     }
 }
 
-fn directories(status: &BrokerStatus) -> Markup {
+fn directories(status: &BrokerStatus) -> Html {
     html! {
         div.scroll { table #directories {
             thead { tr { th.grow { "Path" } th { "State" } th.num.wide { "Replicas" } th.num { "Disk" } } }
@@ -114,7 +114,7 @@ fn directories(status: &BrokerStatus) -> Markup {
     }
 }
 
-fn settings(broker: &BrokerDescription) -> Markup {
+fn settings(broker: &BrokerDescription) -> Html {
     if let Some(error) = &broker.settings_error {
         return ui::notice(
             Tone::Unknown,
@@ -147,7 +147,7 @@ fn row(setting: &ShownSetting) -> SettingRow<'_> {
     }
 }
 
-pub(super) fn table(viewer: &Viewer) -> Markup {
+pub(super) fn table(viewer: &Viewer) -> Html {
     let has_several_disks = viewer.snapshot.brokers().any(|broker| broker.disks > 1);
     html! {
         div.scroll { table #brokers {
@@ -161,7 +161,7 @@ pub(super) fn table(viewer: &Viewer) -> Markup {
     }
 }
 
-fn table_row(snapshot: &Snapshot, it: &MonitoredBroker) -> Markup {
+fn table_row(snapshot: &Snapshot, it: &MonitoredBroker) -> Html {
     let connections = i64::from(it.native_connections) + i64::from(it.kafka_connections);
     let writes = snapshot.figures.user_writes(|partition| partition.leader == it.broker);
     html! {

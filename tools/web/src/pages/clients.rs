@@ -1,7 +1,7 @@
 //! The page `/clients`, and the tables of clients on the overview and on a topic's page.
 
 use axum::response::Response;
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use serde::Deserialize;
 use thalweg_operations::clients::{self, ClientOrder, ClientSelection, Grouping, ShownClient};
 use thalweg_operations::monitor::Rate;
@@ -89,7 +89,7 @@ pub(super) async fn tab(
     viewer: &Viewer,
     topic: &str,
     page: Option<usize>,
-) -> Result<Markup, HttpError> {
+) -> Result<Html, HttpError> {
     // Each refresh would add a refusal to the audit log.
     if viewer.snapshot.refusal.is_some() {
         let hint = html! { "That needs the right to describe the cluster." };
@@ -112,7 +112,7 @@ pub(super) async fn tab(
 }
 
 /// With a `listing`, the headings sort the table.
-pub(super) fn table(clients: &[ShownClient], listing: Option<&FilterAndOrder<'_>>) -> Markup {
+pub(super) fn table(clients: &[ShownClient], listing: Option<&FilterAndOrder<'_>>) -> Html {
     let heading = |label: &str, order| {
         let sorting = listing.map(|listing| listing.heading(label, order_name(order)));
         sorting.unwrap_or_else(|| html! { (label) })
@@ -131,17 +131,17 @@ pub(super) fn table(clients: &[ShownClient], listing: Option<&FilterAndOrder<'_>
         .column(heading("Written", ClientOrder::Written), "num", written)
         .column(heading("Read", ClientOrder::Read), "num", read)
         .column(heading("Throttled", ClientOrder::Throttled), "num wide", ShownClient::throttled)
-        .render()
+        .to_html()
 }
 
-fn topic_table(clients: &[ShownClient]) -> Markup {
+fn topic_table(clients: &[ShownClient]) -> Html {
     ui::ColumnTable::new("clients", clients)
         .column("Client", "grow", |client| identity(client, client.absence().as_slice()))
         .column("Role", "wide", ShownClient::role)
         .column("Open", "num wide", |client| grouped(client.connections))
         .column("Written", "num", written)
         .column("Read", "num", read)
-        .render()
+        .to_html()
 }
 
 fn names(client: &ShownClient) -> [&str; 4] {
@@ -149,7 +149,7 @@ fn names(client: &ShownClient) -> [&str; 4] {
 }
 
 /// Each name has an element of its own, so that no text can pass for its neighbour.
-fn identity(client: &ShownClient, remarks: &[String]) -> Markup {
+fn identity(client: &ShownClient, remarks: &[String]) -> Html {
     // Without logins, the user would only hide the name that tells clients apart.
     let hides_user = client.user == ANONYMOUS && !client.client_id.is_empty();
     let names = names(client).into_iter().skip(usize::from(hides_user));
@@ -166,20 +166,20 @@ fn identity(client: &ShownClient, remarks: &[String]) -> Markup {
     }
 }
 
-fn written(client: &ShownClient) -> Markup {
+fn written(client: &ShownClient) -> Html {
     traffic(client.written_bytes_per_second, client.written_bytes)
 }
 
-fn read(client: &ShownClient) -> Markup {
+fn read(client: &ShownClient) -> Html {
     traffic(client.read_bytes_per_second, client.read_bytes)
 }
 
-fn traffic(rate: Rate, total_bytes: u64) -> Markup {
+fn traffic(rate: Rate, total_bytes: u64) -> Html {
     html! { (ui::byte_rate(Some(rate))) small.below { (values::size(total_bytes)) } }
 }
 
 /// Names the busiest topic, and hints at the others.
-fn topics(client: &ShownClient) -> Markup {
+fn topics(client: &ShownClient) -> Html {
     html! {
         @if let Some(first) = client.topics.first() {
             a href={ (links::topic(first)) "?tab=clients" } { (ui::name(first)) }

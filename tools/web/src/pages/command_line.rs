@@ -2,7 +2,7 @@
 
 use std::iter::once;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::ui;
 use super::viewer::Viewer;
@@ -93,7 +93,7 @@ impl<'a> CommandLine<'a> {
 
     /// The script replaces this element's content while the user types in a form with
     /// `data-command`.
-    pub(super) fn markup(&self, viewer: &Viewer) -> Markup {
+    pub(super) fn markup(&self, viewer: &Viewer) -> Html {
         html! { div.equivalent { (ui::command_line(&self.text(&viewer.command_options()))) } }
     }
 }

@@ -1,7 +1,7 @@
 //! The page `/disks`: the topics on each disk, by size or by growth.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::broker_state::Fullness;
 use thalweg_operations::cluster::{self, DiskOrder, DiskPart, DiskPartKind, ShownDisk};
@@ -92,7 +92,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
 }
 
 /// The free space of a disk with its bar, for a cell of a table.
-pub(super) fn free_space(fullness: Fullness, free_bytes: u64) -> Markup {
+pub(super) fn free_space(fullness: Fullness, free_bytes: u64) -> Html {
     let tone = tone(fullness);
     html! {
         @if tone == Tone::Warn { (ui::badge(tone, "nearly full")) " " }
@@ -109,7 +109,7 @@ const fn tone(fullness: Fullness) -> Tone {
     }
 }
 
-fn section(disk: &ShownDisk, query: Parameters) -> Markup {
+fn section(disk: &ShownDisk, query: Parameters) -> Html {
     let state = match tone(disk.fullness()) {
         Tone::Bad => Some(ui::badge(Tone::Bad, "full")),
         _ if disk.state != "online" => Some(ui::badge(Tone::Bad, &disk.state)),
@@ -138,7 +138,7 @@ fn section(disk: &ShownDisk, query: Parameters) -> Markup {
     }
 }
 
-fn row(part: &DiskPart, total_bytes: u64, with_all: Parameters) -> Markup {
+fn row(part: &DiskPart, total_bytes: u64, with_all: Parameters) -> Html {
     let unknown = || ui::number(None);
     let [short, long] = part.describe_growth().unwrap_or_else(|| [unknown(), unknown()]);
     let label = part.label();

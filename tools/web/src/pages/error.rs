@@ -1,13 +1,13 @@
 //! The page for a request that has failed.
 
 use axum::http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::ui::{self, PageHead, Sidebar, Tone};
 use crate::error::HttpError;
 
 /// Shows nothing about the cluster, because the caller may not be logged in.
-pub(crate) fn error_page(error: &HttpError) -> Markup {
+pub(crate) fn error_page(error: &HttpError) -> Html {
     let title = error.status.canonical_reason().unwrap_or("Error");
     let tone = if error.status.is_server_error() { Tone::Bad } else { Tone::Warn };
     let body = html! {

@@ -2,8 +2,8 @@
 //!
 //! Forms take their fields as text, so that a refused form comes back as it was typed.
 
-use axum::response::{Html, Response};
-use maud::{Markup, html};
+use axum::response::Response;
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::Wording;
 use thalweg_operations::read::{ColumnChoice, Columns};
@@ -65,7 +65,7 @@ pub(super) fn area_text(text: &str) -> String {
 }
 
 /// The reason why a form was refused, if it was.
-pub(super) fn error(error: Option<&HttpError>) -> Markup {
+pub(super) fn error(error: Option<&HttpError>) -> Html {
     html! {
         @if let Some(error) = error {
             div #form-error role="alert" { (ui::notice(Tone::Bad, &ui::prose(&error.message))) }
@@ -75,12 +75,12 @@ pub(super) fn error(error: Option<&HttpError>) -> Markup {
 
 /// The result of the form with this id, for the values that the page has in its fields. The script
 /// withdraws it, with its buttons, while a field has another value.
-pub(super) fn result_of(form: &str, result: &Markup) -> Markup {
+pub(super) fn result_of(form: &str, result: &Html) -> Html {
     html! { fieldset.stack data-preview-of=(form) { (result) } }
 }
 
 /// The section with such a result, which the user is about to confirm.
-pub(super) fn preview(form: &str, preview: &Markup) -> Markup {
+pub(super) fn preview(form: &str, preview: &Html) -> Html {
     let outdated = html! { "The fields have changed. Choose " b { "Preview" } " again." };
     let body = html! {
         (result_of(form, preview))
@@ -98,7 +98,7 @@ pub(super) fn with_status(mut page: Response, error: Option<&HttpError>) -> Resp
 }
 
 /// Warnings and notes of an operation that has succeeded.
-pub(super) fn warnings(warnings: &[String]) -> Markup {
+pub(super) fn warnings(warnings: &[String]) -> Html {
     html! { @for warning in warnings { (ui::notice(Tone::Warn, &ui::prose(warning))) } }
 }
 
@@ -113,7 +113,7 @@ pub(super) fn reported<T>(
     Warned { result: sentence(changed.result), warnings: changed.warnings }
 }
 
-pub(super) fn report(report: Option<&ChangeNotice>) -> Markup {
+pub(super) fn report(report: Option<&ChangeNotice>) -> Html {
     html! {
         @match report {
             Some(Ok(done)) => {
@@ -132,8 +132,8 @@ pub(super) fn with_status_of(page: Response, report: Option<&ChangeNotice>) -> R
 }
 
 /// The response to the script's request for the command of a form.
-pub(super) fn command_fragment(viewer: &Viewer, command: &CommandLine<'_>) -> Html<String> {
-    Html(command.markup(viewer).into_string())
+pub(super) fn command_fragment(viewer: &Viewer, command: &CommandLine<'_>) -> Html {
+    command.markup(viewer)
 }
 
 /// The field of a form that deletes something.
@@ -158,17 +158,12 @@ impl DeletionConfirmation {
     }
 
     /// The form, with a sentence about the consequences.
-    pub(super) fn form(action: &str, noun: &str, name: &str, effect: &Markup) -> Markup {
+    pub(super) fn form(action: &str, noun: &str, name: &str, effect: &Html) -> Html {
         Self::form_with_button(action, &format!("Delete the {noun}"), name, effect)
     }
 
     /// `effect` may contain hidden fields.
-    pub(super) fn form_with_button(
-        action: &str,
-        button: &str,
-        name: &str,
-        effect: &Markup,
-    ) -> Markup {
+    pub(super) fn form_with_button(action: &str, button: &str, name: &str, effect: &Html) -> Html {
         let name = typed_name(name);
         html! {
             form #delete-form .form method="post" action=(action) {

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use axum::response::Response;
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use serde::Deserialize;
 use thalweg_operations::monitor::{Diagnosed, Metric, MonitoredGroup, Status};
 use thalweg_operations::sorting::sort_by_key;
@@ -82,8 +82,8 @@ struct List {
     path: &'static str,
     noun: &'static str,
     includes: fn(&Diagnosed) -> bool,
-    table: fn(&Viewer, &FilterAndOrder<'_>, &[&Diagnosed]) -> Markup,
-    empty: fn(&Viewer) -> Markup,
+    table: fn(&Viewer, &FilterAndOrder<'_>, &[&Diagnosed]) -> Html,
+    empty: fn(&Viewer) -> Html,
 }
 
 async fn all_groups(
@@ -170,7 +170,7 @@ fn page(viewer: &Viewer, query: &Parameters, list: &List) -> Result<Response, Ht
     Ok(viewer.page(page, &body))
 }
 
-fn statuses(selected: Option<Status>) -> Markup {
+fn statuses(selected: Option<Status>) -> Html {
     html! {
         select #status name="status" aria-label="Status" {
             option value="" { "any status" }
@@ -181,7 +181,7 @@ fn statuses(selected: Option<Status>) -> Markup {
     }
 }
 
-fn no_groups(viewer: &Viewer) -> Markup {
+fn no_groups(viewer: &Viewer) -> Html {
     let hint = html! {
         p { "A group appears when its first consumer starts:" }
         (CommandLine::new("consume", "orders").option("--group", "billing").markup(viewer))
@@ -189,7 +189,7 @@ fn no_groups(viewer: &Viewer) -> Markup {
     ui::empty("There are no groups yet", &hint)
 }
 
-fn no_queues(viewer: &Viewer) -> Markup {
+fn no_queues(viewer: &Viewer) -> Html {
     let hint = html! {
         p { "A queue hands the records of its topics to workers, as jobs:" }
         (CommandLine::new("queue create", "packers").option("--topic", "orders").markup(viewer))
@@ -197,7 +197,7 @@ fn no_queues(viewer: &Viewer) -> Markup {
     ui::empty("There are no queues yet", &hint)
 }
 
-fn queue_table(viewer: &Viewer, listing: &FilterAndOrder<'_>, queues: &[&Diagnosed]) -> Markup {
+fn queue_table(viewer: &Viewer, listing: &FilterAndOrder<'_>, queues: &[&Diagnosed]) -> Html {
     let heading = |label, sort: Sort| listing.heading(label, sort.name());
     ui::ColumnTable::new("queues", queues.iter().copied())
         .column(heading("Queue", Sort::Name), "grow", |queue| {
@@ -213,10 +213,10 @@ fn queue_table(viewer: &Viewer, listing: &FilterAndOrder<'_>, queues: &[&Diagnos
             html! { a href={ (links::group(&queue.group)) "/letters" } { (grouped(dead_jobs)) } }
         })
         .column(heading("Behind", Sort::Behind), "num", |queue| ui::age(queue.age_ms()))
-        .render()
+        .to_html()
 }
 
-fn group_table(viewer: &Viewer, listing: &FilterAndOrder<'_>, groups: &[&Diagnosed]) -> Markup {
+fn group_table(viewer: &Viewer, listing: &FilterAndOrder<'_>, groups: &[&Diagnosed]) -> Html {
     let heading = |label, sort: Sort| listing.heading(label, sort.name());
     ui::ColumnTable::new("groups", groups.iter().copied())
         .column(heading("Group", Sort::Name), "grow", |group| {
@@ -236,11 +236,11 @@ fn group_table(viewer: &Viewer, listing: &FilterAndOrder<'_>, groups: &[&Diagnos
         })
         .column(heading("Lag", Sort::Lag), "num wide", |group| ui::number(group.lag_records))
         .column(heading("Behind", Sort::Behind), "num", |group| ui::age(group.age_ms()))
-        .render()
+        .to_html()
 }
 
 /// Names the first topic of a group, and counts the others.
-fn topics(group: &MonitoredGroup) -> Markup {
+fn topics(group: &MonitoredGroup) -> Html {
     let names = group.partitions.iter().map(|it| it.topic.as_str());
     let names: BTreeSet<&str> = names.filter(|name| !name.is_empty()).collect();
     html! {

@@ -1,7 +1,6 @@
 //! The results of the dialog that Ctrl-K opens.
 
-use axum::response::Html;
-use maud::html;
+use maud::{Html, html};
 use serde::Deserialize;
 
 use super::ui::{self, Icon, links};
@@ -28,7 +27,7 @@ enum Kind {
     InternalTopic,
 }
 
-async fn results(viewer: Viewer, Query(query): Query<Parameters>) -> Html<String> {
+async fn results(viewer: Viewer, Query(query): Query<Parameters>) -> Html {
     let figures = &viewer.snapshot.figures;
     let typed = query.q.trim().to_lowercase();
     let kind = |is_internal| if is_internal { Kind::InternalTopic } else { Kind::Topic };
@@ -49,7 +48,7 @@ async fn results(viewer: Viewer, Query(query): Query<Parameters>) -> Html<String
         }
         @if found.is_empty() { p.dim { "No topic or group has such a name." } }
     };
-    Html(list.into_string())
+    list
 }
 
 /// Lower is better: the whole name, its beginning, a part, or some of its characters in order.

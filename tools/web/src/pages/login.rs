@@ -2,8 +2,8 @@
 
 use axum::http::Uri;
 use axum::http::header::SET_COOKIE;
-use axum::response::{AppendHeaders, Html, IntoResponse, Redirect, Response};
-use maud::html;
+use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use super::ui::{self, Tone};
@@ -111,7 +111,7 @@ fn host_of(issuer: &str) -> &str {
     issuer.trim_start_matches("https://").split('/').next().unwrap_or(issuer)
 }
 
-fn form(web: &Web, user: &str, next: &str, error: Option<&HttpError>) -> Html<String> {
+fn form(web: &Web, user: &str, next: &str, error: Option<&HttpError>) -> Html {
     let provider = web.provider().map(|provider| host_of(provider.issuer()));
     let body = html! {
         main.entrance {
@@ -150,5 +150,5 @@ fn form(web: &Web, user: &str, next: &str, error: Option<&HttpError>) -> Html<St
             p.dim { "The console has the rights of your user, as any other client." }
         }
     };
-    Html(ui::document("Log in", &body).into_string())
+    ui::document("Log in", &body)
 }

@@ -1,7 +1,7 @@
 //! The page `/moves`: replicas that move between brokers, drains, and the balancer.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::{DescribedMove, Moves};
 use thalweg_operations::{cluster, values};
@@ -55,7 +55,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
     Ok(viewer.page(PageHead::new(Section::Moves, "Moves"), &body))
 }
 
-fn activity(moves: &Moves) -> Markup {
+fn activity(moves: &Moves) -> Html {
     let Some(balance) = &moves.balance else {
         let advice = "Moves need a higher metadata version; see `thalweg cluster upgrade --help`.";
         return html! { p { (ui::prose(advice)) } };
@@ -69,7 +69,7 @@ fn activity(moves: &Moves) -> Markup {
     }
 }
 
-fn table(moves: &[DescribedMove], page: Option<usize>) -> Markup {
+fn table(moves: &[DescribedMove], page: Option<usize>) -> Html {
     let paging = Paging::new(page, moves.len());
     let table = ui::ColumnTable::new("moves", paging.slice(moves))
         .column("Partition", "mono", |moving| {

@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 
 use axum::response::Response;
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use thalweg_operations::monitor::{Diagnosed, Metric, MonitoredTopic};
 use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::values::{self, grouped};
@@ -64,13 +64,13 @@ async fn page(viewer: Viewer) -> Response {
 }
 
 /// Explains why the strip and the brokers have more partitions than the figure at the top.
-fn internal(topics: &[&MonitoredTopic]) -> Markup {
+fn internal(topics: &[&MonitoredTopic]) -> Html {
     let internal = topics.iter().filter(|topic| topic.internal);
     let count: usize = internal.map(|topic| topic.partitions.len()).sum();
     html! { @if count > 0 { "With " (values::count(count, "partition")) " of internal topics" } }
 }
 
-fn verdict(snapshot: &Snapshot) -> Markup {
+fn verdict(snapshot: &Snapshot) -> Html {
     let (tone, headline) = snapshot.verdict();
     let figures = &snapshot.figures;
     let all = snapshot.brokers().count();
@@ -98,7 +98,7 @@ fn verdict(snapshot: &Snapshot) -> Markup {
     ui::verdict(tone, &headline, &detail)
 }
 
-fn problems(snapshot: &Snapshot) -> Markup {
+fn problems(snapshot: &Snapshot) -> Html {
     let headline = snapshot.health.as_ref().and_then(|health| health.headline.as_ref());
     let lacks_broker = snapshot.problems().any(|(_, problem)| problem.is_missing_broker());
     let (effects, shown): (Vec<_>, Vec<_>) =
@@ -120,7 +120,7 @@ fn problems(snapshot: &Snapshot) -> Markup {
     }
 }
 
-fn stats(snapshot: &Snapshot, topics: &[&MonitoredTopic]) -> Markup {
+fn stats(snapshot: &Snapshot, topics: &[&MonitoredTopic]) -> Html {
     let writes = snapshot.figures.user_writes(|_| true);
     let sizes = Sizes::of(topics);
     let mut figures = vec![
@@ -144,7 +144,7 @@ fn stats(snapshot: &Snapshot, topics: &[&MonitoredTopic]) -> Markup {
 
 /// The busiest topics are chosen by their rates, but drawn in the order of their names, so that
 /// each keeps its colour.
-fn writes(viewer: &Viewer, topics: &[&MonitoredTopic]) -> Markup {
+fn writes(viewer: &Viewer, topics: &[&MonitoredTopic]) -> Html {
     let mut shown = topics.to_vec();
     sort_by_key(&mut shown, |it| Reverse(it.records_per_second));
     shown.truncate(LINES_MAX);
@@ -158,7 +158,7 @@ fn writes(viewer: &Viewer, topics: &[&MonitoredTopic]) -> Markup {
     ui::chart("Records per second", &lines)
 }
 
-fn lags(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
+fn lags(viewer: &Viewer, groups: &[&Diagnosed]) -> Html {
     if groups.is_empty() {
         return ui::chart("Bytes per second", &[("all topics", viewer.series(&Metric::Bytes))]);
     }
@@ -169,7 +169,7 @@ fn lags(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
     ui::chart("Lag in records", &lines)
 }
 
-fn busiest(viewer: &Viewer, topics: &[&MonitoredTopic]) -> Markup {
+fn busiest(viewer: &Viewer, topics: &[&MonitoredTopic]) -> Html {
     if topics.is_empty() {
         return topics::no_topics(viewer);
     }
@@ -187,10 +187,10 @@ fn busiest(viewer: &Viewer, topics: &[&MonitoredTopic]) -> Markup {
         })
         .column("Records/s", "num", |topic| ui::rate(topic.records_per_second))
         .column("Size", "num wide", |topic| Sizes::of(&[topic]).cell())
-        .render()
+        .to_html()
 }
 
-fn slowest(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
+fn slowest(viewer: &Viewer, groups: &[&Diagnosed]) -> Html {
     if groups.is_empty() {
         return ui::empty(
             "There are no groups yet",
@@ -204,5 +204,5 @@ fn slowest(viewer: &Viewer, groups: &[&Diagnosed]) -> Markup {
             ui::sparkline(&viewer.series(&Metric::GroupLag(group.group.clone())))
         })
         .column("Behind", "num", |group| ui::age(group.age_ms()))
-        .render()
+        .to_html()
 }

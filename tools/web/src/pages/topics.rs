@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::monitor::{Metric, MonitoredTopic};
 use thalweg_operations::sorting::sort_by_key;
@@ -117,7 +117,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
     viewer.page(PageHead::new(Section::Topics, "Topics").summary(summary).actions(actions), &body)
 }
 
-pub(super) fn no_topics(viewer: &Viewer) -> Markup {
+pub(super) fn no_topics(viewer: &Viewer) -> Html {
     let hint = html! {
         p { "Create a topic here, or in a terminal:" }
         (CommandLine::new("topic create", "orders").markup(viewer))
@@ -125,7 +125,7 @@ pub(super) fn no_topics(viewer: &Viewer) -> Markup {
     ui::empty("There are no topics yet", &hint)
 }
 
-fn table(viewer: &Viewer, listing: &FilterAndOrder<'_>, topics: &[&MonitoredTopic]) -> Markup {
+fn table(viewer: &Viewer, listing: &FilterAndOrder<'_>, topics: &[&MonitoredTopic]) -> Html {
     let heading = |label, sort: Sort| listing.heading(label, sort.name());
     html! {
         div.scroll { table #topics {

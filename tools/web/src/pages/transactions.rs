@@ -1,7 +1,7 @@
 //! The page `/transactions`: the transactions that are open, oldest first.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::transactions::{self, ShownTransaction};
 
@@ -52,7 +52,7 @@ fn is_old(transaction: &ShownTransaction) -> bool {
     transaction.age_ms >= Some(OLD_MS_MIN)
 }
 
-fn table(transactions: &[ShownTransaction], page: Option<usize>) -> Markup {
+fn table(transactions: &[ShownTransaction], page: Option<usize>) -> Html {
     let paging = Paging::new(page, transactions.len());
     let table = ui::ColumnTable::new("transactions", paging.slice(transactions))
         .column("Transactional id", "mono", |transaction| ui::name(&transaction.transactional_id))

@@ -1,8 +1,8 @@
 //! The page `/trash` with the deleted topics, and the page `/trash/ID`, which restores or purges
 //! such a topic.
 
-use axum::response::{Html, IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::ErrorCode;
 use thalweg_operations::trash::{self, RestoreNames, RestoredTopic, TrashEntry};
@@ -57,7 +57,7 @@ async fn list(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
     Ok(viewer.page(PageHead::new(Section::Topics, "Trash").crumb("Topics", "/topics"), &body))
 }
 
-fn table(entries: &[TrashEntry], page: Option<usize>) -> Markup {
+fn table(entries: &[TrashEntry], page: Option<usize>) -> Html {
     let paging = Paging::new(page, entries.len());
     let table = ui::ColumnTable::new("trash", paging.slice(entries))
         .column("Topic", "grow", |entry| ui::link(&links::trashed(&entry.topic_id), &entry.topic))
@@ -73,11 +73,7 @@ async fn show(viewer: Viewer, Path(topic): Path<String>) -> Result<Response, Htt
     Ok(forms(&viewer, &entry, &Names::default(), None).await)
 }
 
-async fn command(
-    viewer: Viewer,
-    Path(topic): Path<String>,
-    Form(names): Form<Names>,
-) -> Html<String> {
+async fn command(viewer: Viewer, Path(topic): Path<String>, Form(names): Form<Names>) -> Html {
     form::command_fragment(&viewer, &names.command(&topic))
 }
 
@@ -180,7 +176,7 @@ impl Names {
     }
 
     /// `is_taken` says whether a newer topic has the former name.
-    fn form(&self, viewer: &Viewer, entry: &TrashEntry, is_taken: bool) -> Markup {
+    fn form(&self, viewer: &Viewer, entry: &TrashEntry, is_taken: bool) -> Html {
         let action = format!("{}/restore", links::trashed(&entry.topic_id));
         html! {
             form #restore-form .form method="post" action=(action) data-command={ (action) "/command" } {

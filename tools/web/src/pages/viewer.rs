@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::extract::FromRequestParts;
 use axum::http::Method;
 use axum::http::request::Parts;
-use axum::response::{Html, IntoResponse, Response};
-use maud::Markup;
+use axum::response::{IntoResponse, Response};
+use maud::Html;
 use thalweg_client::Client;
 use thalweg_operations::monitor::{Metric, Series};
 use thalweg_registry_client::{Decoder, Registry};
@@ -37,8 +37,8 @@ pub(crate) struct Viewer {
 
 impl Viewer {
     /// The whole document.
-    pub(crate) fn page(&self, page: PageHead, body: &Markup) -> Response {
-        Html(page.render(&self.sidebar(), self.is_repeatable, body).into_string()).into_response()
+    pub(crate) fn page(&self, page: PageHead, body: &Html) -> Response {
+        page.render(&self.sidebar(), self.is_repeatable, body).into_response()
     }
 
     /// The options with which a command reaches the same cluster, as the same user.

@@ -71,7 +71,7 @@ pub(super) struct Metering {
 impl Metering {
     fn take_topic_entry(&self) -> bool {
         let take = |count| (count < TOPIC_ENTRIES_MAX).then_some(count + 1);
-        self.topic_entries.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+        self.topic_entries.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
     }
 }
 

@@ -15,7 +15,8 @@ use super::wait::DEADLINE;
 /// `examples/admin`.
 pub fn built(name: &str) -> PathBuf {
     let test = std::env::current_exe().unwrap();
-    let program = test.ancestors().nth(2).unwrap().join(name);
+    // A test is PROFILE/build/PACKAGE/HASH/out/NAME.
+    let program = test.ancestors().nth(5).unwrap().join(name);
     assert!(program.exists(), "there is no {name}: run `cargo build --bins --examples` first");
     program
 }

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use axum::response::{Html, Response};
-use maud::{Markup, html};
+use axum::response::Response;
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::access::{
     Acl, Operation, Pattern, PatternKind, Permission, ResourceKind, WILDCARD,
@@ -69,7 +69,7 @@ async fn show(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
     page(&viewer, &TypedAcl::default(), None, query.page).await
 }
 
-async fn command(viewer: Viewer, Form(typed): Form<TypedAcl>) -> Html<String> {
+async fn command(viewer: Viewer, Form(typed): Form<TypedAcl>) -> Html {
     form::command_fragment(&viewer, &typed.command())
 }
 
@@ -104,7 +104,7 @@ fn choice<T>(label: &str, text: &str, from_name: fn(&str) -> Option<T>) -> Resul
     form::required(label, text, |text| from_name(text).ok_or("expected one of the form's choices"))
 }
 
-fn select<'a>(label: &str, chosen: &str, choices: impl IntoIterator<Item = &'a str>) -> Markup {
+fn select<'a>(label: &str, chosen: &str, choices: impl IntoIterator<Item = &'a str>) -> Html {
     let name = label.to_lowercase();
     html! {
         label.field {
@@ -150,7 +150,7 @@ impl TypedAcl {
         if self.permission == Permission::Deny.name() { command.flag("--deny") } else { command }
     }
 
-    fn form(&self, viewer: &Viewer) -> Markup {
+    fn form(&self, viewer: &Viewer) -> Html {
         let is_offered = |operation: &&Operation| {
             **operation == Operation::All
                 || RESOURCES.iter().any(|resource| resource.operations().contains(operation))
@@ -209,12 +209,7 @@ impl StoredAcl {
 }
 
 /// One page of these ACLs, on the page at `path`.
-pub(super) fn table(
-    viewer: &Viewer,
-    acls: &[&ShownAcl],
-    path: &str,
-    page: Option<usize>,
-) -> Markup {
+pub(super) fn table(viewer: &Viewer, acls: &[&ShownAcl], path: &str, page: Option<usize>) -> Html {
     if acls.is_empty() {
         return html! { p #acls .dim { "There are no ACLs. Roles add the ACLs that clients usually need." } };
     }
@@ -242,7 +237,7 @@ pub(super) fn table(
     }
 }
 
-fn removal(acl: &ShownAcl) -> Markup {
+fn removal(acl: &ShownAcl) -> Html {
     let fields = [
         ("user", acl.user.as_str()),
         ("permission", acl.permission),

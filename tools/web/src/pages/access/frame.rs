@@ -1,7 +1,7 @@
 //! The parts that the pages about access share.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_client::ErrorCode;
 use thalweg_client::access::Acl;
 use thalweg_operations::{Failure, FailureKind, Warned};
@@ -17,7 +17,7 @@ const TABS: [(&str, &str); 3] = [("Users", "/users"), ("ACLs", "/acls"), ("Quota
 pub(super) fn tab(
     viewer: &Viewer,
     path: &str,
-    body: Result<Markup, Failure>,
+    body: Result<Html, Failure>,
 ) -> Result<Response, HttpError> {
     let page = PageHead::new(Section::Users, "Users");
     let body = match body {
@@ -76,7 +76,7 @@ pub(super) fn password_page(
 }
 
 /// The button that removes a row of a table.
-pub(super) fn removal(action: &str, fields: &[(&str, &str)]) -> Markup {
+pub(super) fn removal(action: &str, fields: &[(&str, &str)]) -> Html {
     html! {
         form method="post" action=(action) {
             @for (name, value) in fields { input type="hidden" name=(name) value=(value); }

@@ -1,7 +1,7 @@
 //! The page `/new-user`. It is not below `/users`, where any word may be the name of a user.
 
-use axum::response::{Html, Response};
-use maud::html;
+use axum::response::Response;
+use maud::{Html, html};
 use thalweg_operations::access;
 
 use super::frame;
@@ -26,7 +26,7 @@ async fn blank(viewer: Viewer) -> Response {
     page(&viewer, &RoleForm::default(), None)
 }
 
-async fn typed_command(viewer: Viewer, Form(new): Form<RoleForm>) -> Html<String> {
+async fn typed_command(viewer: Viewer, Form(new): Form<RoleForm>) -> Html {
     form::command_fragment(&viewer, &command(&new))
 }
 

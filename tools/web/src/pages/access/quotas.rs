@@ -1,7 +1,7 @@
 //! The page `/quotas`: all quotas, and the forms that set and remove limits.
 
-use axum::response::{Html, Response};
-use maud::{Markup, html};
+use axum::response::Response;
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::access::{Quota, QuotaKey, QuotaValue};
 use thalweg_operations::access::{self, Limit, ShownQuota};
@@ -53,7 +53,7 @@ async fn show(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
     page(&viewer, &Limits::default(), None, query.page).await
 }
 
-async fn command(viewer: Viewer, Form(limits): Form<Limits>) -> Html<String> {
+async fn command(viewer: Viewer, Form(limits): Form<Limits>) -> Html {
     form::command_fragment(&viewer, &limits.command())
 }
 
@@ -132,7 +132,7 @@ impl Limits {
             .option("--connections", self.connections.trim())
     }
 
-    fn form(&self, viewer: &Viewer) -> Markup {
+    fn form(&self, viewer: &Viewer) -> Html {
         let field = |name: &str, label: &str, value: &str, help: &str| {
             html! {
                 label.field {
@@ -163,7 +163,7 @@ impl Limits {
     }
 }
 
-fn table(viewer: &Viewer, quotas: &[Quota], page: Option<usize>) -> Markup {
+fn table(viewer: &Viewer, quotas: &[Quota], page: Option<usize>) -> Html {
     if quotas.is_empty() {
         return html! { p #quotas .dim { "There are no quotas." } };
     }

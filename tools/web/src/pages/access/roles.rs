@@ -1,6 +1,6 @@
 //! The fields that name roles, which the forms for a new user and for an existing user share.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::access::{self, Roles};
 
@@ -53,7 +53,7 @@ impl RoleForm {
         flags.iter().filter(|(_, is_set)| *is_set).fold(command, |it, (flag, _)| it.flag(flag))
     }
 
-    pub(super) fn fields(&self) -> Markup {
+    pub(super) fn fields(&self) -> Html {
         let list = |name: &str, label: &str, value: &str, help: &str| {
             html! {
                 label.field {

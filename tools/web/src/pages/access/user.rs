@@ -1,7 +1,7 @@
 //! The page `/users/U`: the ACLs of a user, and the forms that change its roles and its login.
 
-use axum::response::{Html, Redirect, Response};
-use maud::{Markup, html};
+use axum::response::{Redirect, Response};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::access::{self, ListedUser};
 use thalweg_operations::values;
@@ -48,7 +48,7 @@ async fn typed_command(
     viewer: Viewer,
     Path(name): Path<String>,
     Form(roles): Form<RoleForm>,
-) -> Html<String> {
+) -> Html {
     form::command_fragment(&viewer, &command(&roles, &name))
 }
 
@@ -158,7 +158,7 @@ async fn page(
     Ok(form::with_status_of(viewer.page(frame::head(name), &body), report))
 }
 
-fn summary(user: &ListedUser) -> Markup {
+fn summary(user: &ListedUser) -> Html {
     html! {
         p #user-summary {
             @if user.blocked { (ui::badge(Tone::Bad, "blocked")) " · " }
@@ -168,7 +168,7 @@ fn summary(user: &ListedUser) -> Markup {
     }
 }
 
-fn role_form(viewer: &Viewer, name: &str, typed: &RoleForm) -> Markup {
+fn role_form(viewer: &Viewer, name: &str, typed: &RoleForm) -> Html {
     let action = format!("{}/roles", links::user(name));
     html! {
         form #roles-form .form method="post" action=(action) data-command={ (action) "/command" } {
@@ -184,7 +184,7 @@ fn role_form(viewer: &Viewer, name: &str, typed: &RoleForm) -> Markup {
 }
 
 /// Begins the change of a password without an outage, or ends it.
-fn rotation_form(viewer: &Viewer, user: &ListedUser) -> Markup {
+fn rotation_form(viewer: &Viewer, user: &ListedUser) -> Html {
     let href = links::user(&user.user);
     let command = CommandLine::new("user password", &user.user);
     html! {
@@ -205,7 +205,7 @@ fn rotation_form(viewer: &Viewer, user: &ListedUser) -> Markup {
     }
 }
 
-fn login_forms(viewer: &Viewer, user: &ListedUser) -> Markup {
+fn login_forms(viewer: &Viewer, user: &ListedUser) -> Html {
     let name = user.user.as_str();
     let href = links::user(&user.user);
     let action = |path: &str, subcommand: &'static str, effect: &str, button: &str| {

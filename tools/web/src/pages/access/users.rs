@@ -1,7 +1,7 @@
 //! The page `/users`: all users with their roles.
 
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::access::{self, ListedUser};
 
@@ -45,7 +45,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
     frame::tab(&viewer, "/users", body)
 }
 
-fn table(users: &[ListedUser], page: Option<usize>) -> Markup {
+fn table(users: &[ListedUser], page: Option<usize>) -> Html {
     let paging = Paging::new(page, users.len());
     let table = ui::ColumnTable::new("users", paging.slice(users))
         .column("User", "mono", |user| ui::link(&links::user(&user.user), &user.user))

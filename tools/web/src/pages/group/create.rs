@@ -1,7 +1,7 @@
 //! The page `/new-queue`.
 
-use axum::response::{Html, IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::queues::{self, QueueOptions, QueueRequest};
 use thalweg_operations::values;
@@ -44,7 +44,7 @@ async fn blank(viewer: Viewer) -> Response {
     QueueFields::default().page(&viewer, None)
 }
 
-async fn command(viewer: Viewer, Form(fields): Form<QueueFields>) -> Html<String> {
+async fn command(viewer: Viewer, Form(fields): Form<QueueFields>) -> Html {
     form::command_fragment(&viewer, &fields.command())
 }
 
@@ -73,7 +73,7 @@ fn filled(text: &str) -> Option<String> {
     Some(text.trim().to_owned()).filter(|text| !text.is_empty())
 }
 
-fn optional_field(label: &str, name: &str, value: &str, default: &str, help: &str) -> Markup {
+fn optional_field(label: &str, name: &str, value: &str, default: &str, help: &str) -> Html {
     html! {
         label.field {
             span { (label) }

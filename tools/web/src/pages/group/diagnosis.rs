@@ -1,13 +1,13 @@
 //! Explains the cause of a group's lag, and what helps.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::monitor::{Diagnosed, Followed, QueueFindings, Severity, Status};
 use thalweg_operations::values;
 
 use crate::pages::ui::{self, Tone, links};
 use crate::pages::viewer::Viewer;
 
-pub(super) fn diagnosis(group: &Diagnosed) -> Markup {
+pub(super) fn diagnosis(group: &Diagnosed) -> Html {
     let explanation = html! {
         div { (detail(group)) }
         @for remark in group.remarks() { p { (ui::prose(&remark)) } }
@@ -20,7 +20,7 @@ pub(super) fn diagnosis(group: &Diagnosed) -> Markup {
 }
 
 /// The diagnosis in a word or two, for lists.
-pub(in crate::pages) fn status(viewer: &Viewer, group: &Diagnosed) -> Markup {
+pub(in crate::pages) fn status(viewer: &Viewer, group: &Diagnosed) -> Html {
     if viewer.snapshot.silence.is_some() {
         return ui::badge(Tone::Unknown, "unknown");
     }
@@ -36,7 +36,7 @@ pub(in crate::pages) fn words(status: Status) -> String {
 }
 
 /// The findings in one partition. A transaction links to the list of transactions.
-pub(super) fn note(partition: &Followed) -> Markup {
+pub(super) fn note(partition: &Followed) -> Html {
     let note = ui::name(&partition.note());
     html! { @if partition.findings.is_held { a href="/transactions" { (note) } } @else { (note) } }
 }
@@ -54,7 +54,7 @@ fn tone(group: &Diagnosed) -> Tone {
 }
 
 /// The advice that all tools show, with links. Where there is none, a plain description.
-fn detail(group: &Diagnosed) -> Markup {
+fn detail(group: &Diagnosed) -> Html {
     html! {
         @match group.advice() {
             Some(advice) => (ui::prose(&advice)),
@@ -64,7 +64,7 @@ fn detail(group: &Diagnosed) -> Markup {
     }
 }
 
-fn description(group: &Diagnosed) -> Markup {
+fn description(group: &Diagnosed) -> Html {
     let lag = values::count(group.lag_records.unwrap_or(0), "record");
     let is_queue = group.queue.is_some();
     match group.status {
@@ -84,8 +84,8 @@ fn description(group: &Diagnosed) -> Markup {
     }
 }
 
-fn further_links(group: &Diagnosed) -> Markup {
-    let Some(partition) = group.culprit() else { return Markup::default() };
+fn further_links(group: &Diagnosed) -> Html {
+    let Some(partition) = group.culprit() else { return Html::default() };
     match group.status {
         Status::OpenTransaction => html! {
             " See the " a #open-transactions href="/transactions" { "open transactions" } "."
@@ -105,13 +105,13 @@ fn further_links(group: &Diagnosed) -> Markup {
                 "its newest records"
             } "."
         },
-        _ => Markup::default(),
+        _ => Html::default(),
     }
 }
 
 /// Links to the jobs of a queue, and to the record at its start offset in the partition that causes
 /// its status.
-fn oldest_record(group: &Diagnosed, partition: &Followed) -> Markup {
+fn oldest_record(group: &Diagnosed, partition: &Followed) -> Html {
     let start = partition.committed.unwrap_or(0);
     let href = links::record(&partition.topic, partition.partition, start);
     html! {

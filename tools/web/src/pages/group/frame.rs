@@ -1,7 +1,7 @@
 //! The head that all tabs of a group share, and the parts of the pages that confirm a change.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::monitor::Status;
 
 use crate::pages::ui::{self, Icon, PageHead, Section, Tone, links};
@@ -28,7 +28,7 @@ const TABS: [TabLink; 3] = [
 ];
 
 /// The whole page, with `body` below the tabs.
-pub(super) fn frame(viewer: &Viewer, name: &str, current: Tab, body: &Markup) -> Response {
+pub(super) fn frame(viewer: &Viewer, name: &str, current: Tab, body: &Html) -> Response {
     let href = links::group(name);
     let group = viewer.snapshot.figures.group(name);
     let findings = group.and_then(|it| it.queue_findings);
@@ -85,10 +85,10 @@ fn below_list(viewer: &Viewer, group: &str, title: &str) -> PageHead {
 pub(super) fn confirmation(
     viewer: &Viewer,
     action: &str,
-    effect: &Markup,
+    effect: &Html,
     button: &str,
     back: &str,
-) -> Markup {
+) -> Html {
     html! {
         form #change .form method="post" action=(action) {
             (effect)
@@ -104,6 +104,6 @@ pub(super) fn confirmation(
     }
 }
 
-pub(super) fn read_only() -> Markup {
+pub(super) fn read_only() -> Html {
     ui::notice(Tone::Plain, &html! { "This console changes nothing. Use the command." })
 }

@@ -1,7 +1,7 @@
 //! The parts that the pages of jobs and of dead letters share.
 
 use axum::http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_client::TimestampMs;
 use thalweg_operations::queues::{ChangedJobs, JobKey, JobPosition};
 use thalweg_operations::{Warned, wording};
@@ -12,12 +12,12 @@ use crate::pages::form::ChangeNotice;
 use crate::pages::ui::{self, links};
 
 /// Links to the record of a job.
-pub(super) fn job_link(job: &JobPosition) -> Markup {
+pub(super) fn job_link(job: &JobPosition) -> Html {
     html! { a.job-link href=(links::record(&job.topic, job.partition, job.offset)) { (ui::name(&job.to_string())) } }
 }
 
 /// `absent` stands for a key that the record does not have.
-pub(super) fn key(key: &JobKey, absent: &str) -> Markup {
+pub(super) fn key(key: &JobKey, absent: &str) -> Html {
     html! {
         @match (&key.key_base64, &key.key) {
             (Some(base64), _) => { (base64) " " span.absent { "Base64" } }
@@ -38,7 +38,7 @@ pub(super) fn sentence(message: &str) -> String {
 }
 
 /// The remarks of a listing about what it leaves out.
-pub(super) fn notes(notes: &[String]) -> Markup {
+pub(super) fn notes(notes: &[String]) -> Html {
     html! { @for note in notes { p.dim { (ui::prose(&sentence(note))) } } }
 }
 

@@ -5,7 +5,7 @@
 //! the page without the list. A job is *blocking* if later jobs of its key wait for it.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::TimestampMs;
 use thalweg_operations::clock::wall_clock;
@@ -81,7 +81,7 @@ struct Retried<'a> {
 
 async fn list(viewer: Viewer, Path(group): Path<String>, Query(wanted): Query<Wanted>) -> Response {
     if viewer.is_refresh {
-        return frame(&viewer, &group, Tab::Jobs, &Markup::default());
+        return frame(&viewer, &group, Tab::Jobs, &Html::default());
     }
     tab(&viewer, &group, &wanted, None).await
 }
@@ -142,7 +142,7 @@ impl Wanted {
         links::with_query(&format!("{}{path}", links::group(group)), &query)
     }
 
-    fn form(&self, group: &str) -> Markup {
+    fn form(&self, group: &str) -> Html {
         html! {
             form.toolbar action={ (links::group(group)) "/jobs" } role="search" {
                 label.search {
@@ -170,7 +170,7 @@ impl Wanted {
     }
 }
 
-fn jobs(viewer: &Viewer, wanted: &Wanted, listing: &JobListing) -> Markup {
+fn jobs(viewer: &Viewer, wanted: &Wanted, listing: &JobListing) -> Html {
     let group = &listing.group;
     let now = wall_clock();
     let is_filtered = !wanted.key.is_empty() || wanted.show != Selection::All;
@@ -199,7 +199,7 @@ fn jobs(viewer: &Viewer, wanted: &Wanted, listing: &JobListing) -> Markup {
     }
 }
 
-fn row(viewer: &Viewer, group: &str, job: &ListedJob, now: TimestampMs) -> Markup {
+fn row(viewer: &Viewer, group: &str, job: &ListedJob, now: TimestampMs) -> Html {
     let (tone, state) = match job.state {
         JobStateName::Dead => (Tone::Warn, "letter unwritten"),
         JobStateName::Delayed if job.blocked > 0 => (Tone::Warn, "delayed"),

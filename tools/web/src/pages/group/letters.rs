@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_client::{Offset, StartAt, TimestampMs};
 use thalweg_operations::Failure;
 use thalweg_operations::queues::{
@@ -98,7 +98,7 @@ async fn list(
     Query(filter): Query<LetterFilter>,
 ) -> Response {
     if viewer.is_refresh {
-        return frame(&viewer, &group, Tab::Letters, &Markup::default());
+        return frame(&viewer, &group, Tab::Letters, &Html::default());
     }
     let listing = Letters::read(&viewer, &group, &filter).await;
     let command = CommandLine::new("queue letters", &group)
@@ -160,7 +160,7 @@ fn command<'a>(group: &'a str, request: &RedriveRequest) -> CommandLine<'a> {
     if request.all { command.flag("--all") } else { command }
 }
 
-fn result(report: &RedriveReport) -> Markup {
+fn result(report: &RedriveReport) -> Html {
     let tone = if report.redriven > 0 { Tone::Good } else { Tone::Plain };
     html! {
         div #done role="status" { (ui::notice(tone, &summary(&report.summary, &report.commands))) }
@@ -180,7 +180,7 @@ fn acceptance(
     filter: &LetterFilter,
     request: &RedriveRequest,
     report: &RedriveReport,
-) -> Markup {
+) -> Html {
     let is_open = |code: &&str| {
         report.codes.contains(code) && !request.accept.iter().any(|accepted| accepted == code)
     };
@@ -198,7 +198,7 @@ fn acceptance(
 }
 
 /// Joins the sentences, and gives each command a line of its own.
-fn summary(lines: &[String], commands: &[String]) -> Markup {
+fn summary(lines: &[String], commands: &[String]) -> Html {
     let is_sentence = |line: &String| !commands.contains(line);
     let parts = lines.chunk_by(|line, next| is_sentence(line) && is_sentence(next));
     let markup = |part: &[String]| match part {
@@ -220,11 +220,7 @@ fn href(group: &str, path: &str, filter: &LetterFilter, limit: Option<usize>) ->
     links::with_query(&format!("{}{path}", links::group(group)), &query)
 }
 
-fn letters(
-    viewer: &Viewer,
-    letters: Result<&Letters, &HttpError>,
-    filter: &LetterFilter,
-) -> Markup {
+fn letters(viewer: &Viewer, letters: Result<&Letters, &HttpError>, filter: &LetterFilter) -> Html {
     let Letters { listing, previews } = match letters {
         Ok(letters) => letters,
         Err(error) => {
@@ -277,7 +273,7 @@ fn letters(
     }
 }
 
-fn filter_form(listing: &LetterListing, filter: &LetterFilter) -> Markup {
+fn filter_form(listing: &LetterListing, filter: &LetterFilter) -> Html {
     let reasons: BTreeSet<&str> = listing.letters.iter().map(|it| it.reason.as_str()).collect();
     html! {
         form #letter-filter .toolbar.grow action={ (links::group(&listing.group)) "/letters" } role="search" {
@@ -294,7 +290,7 @@ fn filter_form(listing: &LetterListing, filter: &LetterFilter) -> Markup {
     }
 }
 
-fn row(viewer: &Viewer, topic: &str, letter: &ListedLetter, preview: Option<&Preview>) -> Markup {
+fn row(viewer: &Viewer, topic: &str, letter: &ListedLetter, preview: Option<&Preview>) -> Html {
     let time = job_parts::time(TimestampMs::new(letter.timestamp));
     let href = links::record(topic, letter.place.partition, letter.place.offset);
     html! {

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use axum::response::{Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::groups::{self, QueueSettings};
 use thalweg_operations::monitor::{Diagnosed, Followed, Metric, MonitoredGroup, Status};
@@ -108,7 +108,7 @@ async fn delete(
     Ok(Redirect::to("/groups"))
 }
 
-fn overview(viewer: &Viewer, group: &Diagnosed) -> Markup {
+fn overview(viewer: &Viewer, group: &Diagnosed) -> Html {
     let series = |metric: fn(String) -> Metric| viewer.series(&metric(group.group.clone()));
     let lag = series(Metric::GroupLag);
     let read = if group.queue.is_some() { "finished" } else { "committed" };
@@ -144,7 +144,7 @@ fn overview(viewer: &Viewer, group: &Diagnosed) -> Markup {
     }
 }
 
-fn partitions(group: &MonitoredGroup, page: Option<usize>) -> Markup {
+fn partitions(group: &MonitoredGroup, page: Option<usize>) -> Html {
     let mut partitions: Vec<&Followed> = group.partitions.iter().collect();
     let paging = Paging::new(page, partitions.len());
     // Rows that fit on one page keep their places while the lags change.
@@ -174,7 +174,7 @@ fn partitions(group: &MonitoredGroup, page: Option<usize>) -> Markup {
     }
 }
 
-fn partition(it: &Followed, lag_max: i64, is_queue: bool) -> Markup {
+fn partition(it: &Followed, lag_max: i64, is_queue: bool) -> Html {
     let [lag, lag_max] = [it.lag_records.unwrap_or(0), lag_max].map(i64::unsigned_abs);
     html! {
         tr {
@@ -215,7 +215,7 @@ fn partition(it: &Followed, lag_max: i64, is_queue: bool) -> Markup {
     }
 }
 
-fn members(group: &MonitoredGroup, page: Option<usize>) -> Markup {
+fn members(group: &MonitoredGroup, page: Option<usize>) -> Html {
     let mut lags: BTreeMap<&str, i64> = BTreeMap::new();
     for followed in &group.partitions {
         if let (Some(owner), Some(lag)) = (&followed.owner, followed.lag_records) {

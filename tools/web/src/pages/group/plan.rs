@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::groups::{ResetPartition, ResetPlan};
 use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::values;
@@ -48,7 +48,7 @@ fn summary(partitions: &[ResetPartition]) -> String {
     }
 }
 
-pub(super) fn table(partitions: &[ResetPartition]) -> Markup {
+pub(super) fn table(partitions: &[ResetPartition]) -> Html {
     let mut sorted: Vec<&ResetPartition> = partitions.iter().collect();
     sort_by_key(&mut sorted, |reset| Reverse(shift(reset).map(i64::abs)));
     let shown = Paging::new(None, sorted.len()).slice(&sorted);
@@ -69,7 +69,7 @@ pub(super) fn table(partitions: &[ResetPartition]) -> Markup {
     }
 }
 
-fn row(it: &ResetPartition) -> Markup {
+fn row(it: &ResetPartition) -> Html {
     let effect = match shift(it) {
         None => ui::badge(Tone::Plain, "first offset"),
         Some(0) => html! { span.dim { "none" } },

@@ -1,6 +1,6 @@
 //! The parts of a group's overview that only a queue has: its figures and its settings.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::groups::{QueueSetting, QueueSettings};
 use thalweg_operations::monitor::{MonitoredGroup, QueueRecords};
 use thalweg_operations::topics::readable_value;
@@ -20,7 +20,7 @@ const STATES: [(&str, &str); 5] = [
     (UNWRITTEN, "Their dead letters are not written yet"),
 ];
 
-pub(super) fn stats(group: &MonitoredGroup, records: QueueRecords) -> Markup {
+pub(super) fn stats(group: &MonitoredGroup, records: QueueRecords) -> Html {
     let states = STATES.into_iter().zip(records.counts());
     let states = states.filter(|((label, _), count)| *label != UNWRITTEN || *count > 0);
     let mut jobs: Vec<_> =
@@ -42,7 +42,7 @@ pub(super) fn stats(group: &MonitoredGroup, records: QueueRecords) -> Markup {
 }
 
 /// A phone shows only the first state. The figures of the whole queue have the others.
-pub(super) fn state_headings() -> Markup {
+pub(super) fn state_headings() -> Html {
     html! {
         @for (index, (label, meaning)) in STATES.into_iter().enumerate() {
             th.num.wide[index > 0] title=(meaning) { (label) }
@@ -50,7 +50,7 @@ pub(super) fn state_headings() -> Markup {
     }
 }
 
-pub(super) fn state_cells(records: Option<QueueRecords>) -> Markup {
+pub(super) fn state_cells(records: Option<QueueRecords>) -> Html {
     let counts =
         records.map_or([None; 5], |records| records.counts().map(|count| count.try_into().ok()));
     html! {
@@ -60,7 +60,7 @@ pub(super) fn state_cells(records: Option<QueueRecords>) -> Markup {
     }
 }
 
-pub(super) fn settings(settings: Result<&QueueSettings, &String>) -> Markup {
+pub(super) fn settings(settings: Result<&QueueSettings, &String>) -> Html {
     let settings = match settings {
         Ok(settings) => settings,
         Err(reason) => return ui::notice(Tone::Unknown, &ui::prose(reason)),

@@ -4,7 +4,7 @@
 //! logs have grown meanwhile.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::groups::{self, Offsets, ResetPlan, ResetTarget, TopicScope};
 use thalweg_operations::{Warned, values};
@@ -103,7 +103,7 @@ impl Wanted {
         Ok(Some(groups::plan_reset(&admin, group, scope.as_slice(), target).await?))
     }
 
-    fn form(&self, group: &str) -> Markup {
+    fn form(&self, group: &str) -> Html {
         html! {
             form #reset-form .form action={ (links::group(group)) "/reset" } {
                 div.fields {
@@ -138,7 +138,7 @@ impl Wanted {
     }
 }
 
-fn confirmation(viewer: &Viewer, plan: &ResetPlan) -> Markup {
+fn confirmation(viewer: &Viewer, plan: &ResetPlan) -> Html {
     if !viewer.may_change {
         return read_only();
     }
@@ -157,7 +157,7 @@ fn confirmation(viewer: &Viewer, plan: &ResetPlan) -> Markup {
     }
 }
 
-fn offsets_form(group: &str, offsets: &Offsets, buttons: &Markup) -> Markup {
+fn offsets_form(group: &str, offsets: &Offsets, buttons: &Html) -> Html {
     html! {
         form method="post" action={ (links::group(group)) "/reset" } {
             input type="hidden" name="offsets" value=(groups::print_offsets(offsets));
@@ -167,7 +167,7 @@ fn offsets_form(group: &str, offsets: &Offsets, buttons: &Markup) -> Markup {
 }
 
 /// `new` is the number of partitions that had no offset.
-fn undo_help(viewer: &Viewer, group: &str, former: &Offsets, new: usize) -> Markup {
+fn undo_help(viewer: &Viewer, group: &str, former: &Offsets, new: usize) -> Html {
     let command = CommandLine::new("group reset", group).flag("--from-file - --execute");
     let command = groups::print_offsets(former).lines().skip(1).fold(command, CommandLine::input);
     html! {

@@ -2,7 +2,7 @@
 //! without running it.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::groups::QueueSettings;
 use thalweg_operations::queues::{self, JobChoice, SkipRequest};
@@ -105,7 +105,7 @@ async fn question(
 }
 
 impl Skip {
-    fn effect(&self, letter_topic: Option<&str>) -> Markup {
+    fn effect(&self, letter_topic: Option<&str>) -> Html {
         html! {
             input type="hidden" name="job" value=(self.job);
             p { "This finishes the job " code { (ui::name(&self.job)) } " without running it. Its key continues with the next job." }

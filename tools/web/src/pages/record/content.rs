@@ -9,7 +9,7 @@
 
 use std::fmt::Write as _;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::binary::{self, Integer, hex};
 use thalweg_operations::values;
 use thalweg_registry_client::{Annotations, Decoded, SchemaKey, may_be_coincidence, schema_id};
@@ -70,7 +70,7 @@ impl<'a> RecordField<'a> {
     }
 
     /// The beginning of the content, on one line.
-    pub(super) fn preview(self) -> Markup {
+    pub(super) fn preview(self) -> Html {
         match (self.bytes, self.text()) {
             (None, _) => absent("null"),
             (Some([]), _) => absent("empty"),
@@ -110,7 +110,7 @@ impl<'a> RecordField<'a> {
     }
 
     /// The whole content, or its beginning and a note if it is too large.
-    pub(super) fn full(self) -> Markup {
+    pub(super) fn full(self) -> Html {
         let body = match (self.bytes, self.text()) {
             (None, _) => absent("null"),
             (Some([]), _) => absent("empty"),
@@ -130,7 +130,7 @@ impl<'a> RecordField<'a> {
         }
     }
 
-    fn schema_notice(self) -> Markup {
+    fn schema_notice(self) -> Html {
         match (self.decoded.map(|it| &it.json), self.schema()) {
             (Some(Err(error)), _) => ui::notice(Tone::Warn, &ui::prose(&error.to_string())),
             (Some(Ok(_)), _) => self.annotations().map(decoding_notice).unwrap_or_default(),
@@ -148,7 +148,7 @@ impl<'a> RecordField<'a> {
 
 /// The type for a row, without its namespace. If the value wraps another record, the inner type is
 /// shown, because it is more specific.
-fn type_label(annotations: &Annotations) -> Markup {
+fn type_label(annotations: &Annotations) -> Html {
     let inner = annotations.inner_records().next().map(|branch| &branch.type_name);
     let name = inner.or(annotations.type_name.as_ref()).and_then(|it| it.rsplit('.').next());
     html! {
@@ -158,7 +158,7 @@ fn type_label(annotations: &Annotations) -> Markup {
     }
 }
 
-fn types(annotations: &Annotations) -> Markup {
+fn types(annotations: &Annotations) -> Html {
     let whole = annotations.type_name.iter().map(|name| (name, None));
     let inner = annotations.inner_records().map(|branch| (&branch.type_name, Some(&branch.path)));
     let types: Vec<_> = whole.chain(inner).collect();
@@ -173,7 +173,7 @@ fn types(annotations: &Annotations) -> Markup {
     }
 }
 
-fn decoding_notice(annotations: &Annotations) -> Markup {
+fn decoding_notice(annotations: &Annotations) -> Html {
     let paths = annotations.raw_fields.join(", ");
     html! {
         @if !paths.is_empty() {
@@ -190,15 +190,15 @@ fn decoding_notice(annotations: &Annotations) -> Markup {
     }
 }
 
-fn number(Integer { value, type_name }: Integer, bytes: &[u8]) -> Markup {
+fn number(Integer { value, type_name }: Integer, bytes: &[u8]) -> Html {
     html! { span.hex title=(hex(bytes)) { (value) } " " span.absent { (type_name) } }
 }
 
-fn absent(word: &str) -> Markup {
+fn absent(word: &str) -> Html {
     html! { span.absent { (word) } }
 }
 
-fn full_text(text: &str) -> Markup {
+fn full_text(text: &str) -> Html {
     let start = beginning(text, SHOWN_BYTES_MAX);
     let tree = (start.len() == text.len()).then(|| json::tree(text)).flatten();
     tree.unwrap_or_else(|| {
@@ -216,7 +216,7 @@ fn full_text(text: &str) -> Markup {
     })
 }
 
-fn truncation_note(shown: usize, all: usize) -> Markup {
+fn truncation_note(shown: usize, all: usize) -> Html {
     let [shown_size, all_size] = [shown, all].map(|bytes| values::size(bytes as u64));
     html! { @if shown < all { p.dim { "These are the first " (shown_size) " of " (all_size) "." } } }
 }
@@ -253,7 +253,7 @@ mod tests {
             [RecordField::new(None, None), plain(b""), plain(b"null")].map(RecordField::preview);
         let expected =
             [r#"<span class="absent">null</span>"#, r#"<span class="absent">empty</span>"#, "null"];
-        assert_eq!(shown.map(Markup::into_string), expected);
+        assert_eq!(shown.map(Html::into_string), expected);
     }
 
     #[test]
@@ -280,7 +280,7 @@ mod tests {
         let long = 1_000_000_000_000_i64.to_be_bytes();
         for (bytes, number) in [(&7_i32.to_be_bytes()[..], ">7<"), (&long[..], ">1000000000000<")] {
             assert!(plain(bytes).description().starts_with("binary"));
-            for shown in [plain(bytes).preview(), plain(bytes).full()].map(Markup::into_string) {
+            for shown in [plain(bytes).preview(), plain(bytes).full()].map(Html::into_string) {
                 assert!(shown.contains(number) && !shown.contains("schema"), "{shown}");
             }
         }

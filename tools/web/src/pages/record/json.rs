@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use thalweg_operations::values;
@@ -26,13 +26,13 @@ pub(super) fn is_valid(text: &str) -> bool {
 }
 
 /// `None` unless the text is a JSON object or array.
-pub(super) fn tree(text: &str) -> Option<Markup> {
+pub(super) fn tree(text: &str) -> Option<Html> {
     let root: &RawValue = serde_json::from_str(text).ok()?;
     root.get().starts_with(['{', '[']).then(|| html! { div.json { (node(None, root, 0)) } })
 }
 
 /// Marks the names of fields. The text may end anywhere, and need not be valid.
-pub(super) fn line(text: &str) -> Markup {
+pub(super) fn line(text: &str) -> Html {
     let mut parts = Vec::new();
     let mut done = 0;
     let mut string_start = None;
@@ -60,7 +60,7 @@ pub(super) fn line(text: &str) -> Markup {
 }
 
 /// Replaces the line breaks and indentation of formatted JSON by a space each.
-fn between(text: &str) -> Markup {
+fn between(text: &str) -> Html {
     let mut lines = text.split('\n').map(|line| line.trim_end_matches('\r'));
     html! {
         (ui::name(lines.next().unwrap_or_default()))
@@ -68,7 +68,7 @@ fn between(text: &str) -> Markup {
     }
 }
 
-fn node(name: Option<&RawValue>, value: &RawValue, depth: usize) -> Markup {
+fn node(name: Option<&RawValue>, value: &RawValue, depth: usize) -> Html {
     let label = html! { @if let Some(name) = name { span.name { (ui::name(name.get())) } ": " } };
     let text = value.get();
     let is_inline = depth >= DEPTH_MAX || (depth > 0 && text.len() <= INLINE_BYTES_MAX);
@@ -90,7 +90,7 @@ fn node(name: Option<&RawValue>, value: &RawValue, depth: usize) -> Markup {
     }
 }
 
-fn leaf(text: &str) -> Markup {
+fn leaf(text: &str) -> Html {
     let class = match text.as_bytes().first() {
         Some(b'{' | b'[') => return line(text),
         Some(b'"') => "string",
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     /// The text that a browser shows.
-    fn text(markup: Markup) -> String {
+    fn text(markup: Html) -> String {
         let html = markup.into_string();
         let parts = html.split('<').map(|part| part.split_once('>').map_or(part, |it| it.1));
         parts.collect::<String>().replace("&quot;", "\"")

@@ -3,7 +3,7 @@
 //! The script shows the parts with `data-in-row` below the record's row in a table.
 
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::{Client, ConsumedRecord, DELIVER_AT_HEADER, Isolation};
 use thalweg_operations::find::{GroupOffsets, GroupPosition};
@@ -75,7 +75,7 @@ async fn fetch(
     }
 }
 
-fn actions(viewer: &Viewer, record: &ConsumedRecord, has_previous: bool, has_next: bool) -> Markup {
+fn actions(viewer: &Viewer, record: &ConsumedRecord, has_previous: bool, has_next: bool) -> Html {
     let topic = record.topic.as_str();
     let partition = record.partition.get();
     let offset = record.offset.get();
@@ -106,7 +106,7 @@ async fn body(
     record: &ConsumedRecord,
     isolation: Isolation,
     groups: &GroupOffsets,
-) -> Markup {
+) -> Html {
     let decoded = read::Encoding::Readable.decode(&viewer.decoder, record).await;
     let key = RecordField::new(record.key.as_deref(), decoded.key.as_ref());
     let value = RecordField::new(record.value.as_deref(), decoded.value.as_ref());
@@ -148,7 +148,7 @@ async fn body(
     }
 }
 
-fn delivery(record: &ConsumedRecord) -> Markup {
+fn delivery(record: &ConsumedRecord) -> Html {
     let moment = match time_of_delivery(record.headers.last(DELIVER_AT_HEADER).flatten()) {
         TimeOfDelivery::None => return html! {},
         TimeOfDelivery::At(due) => html! {
@@ -163,7 +163,7 @@ fn delivery(record: &ConsumedRecord) -> Markup {
     ui::section("Time of delivery", &html! { "for queues" }, &moment)
 }
 
-fn headers(record: &ConsumedRecord) -> Markup {
+fn headers(record: &ConsumedRecord) -> Html {
     let count = record.headers.iter().count();
     html! {
         @if count == 0 {
@@ -180,7 +180,7 @@ fn headers(record: &ConsumedRecord) -> Markup {
     }
 }
 
-fn readers(record: &ConsumedRecord, groups: &GroupOffsets) -> Markup {
+fn readers(record: &ConsumedRecord, groups: &GroupOffsets) -> Html {
     let positions = groups.positions(record.partition, record.offset);
     html! {
         div #record-groups .stack {
@@ -205,7 +205,7 @@ fn readers(record: &ConsumedRecord, groups: &GroupOffsets) -> Markup {
     }
 }
 
-fn reader(record: &ConsumedRecord, position: &GroupPosition) -> Markup {
+fn reader(record: &ConsumedRecord, position: &GroupPosition) -> Html {
     let href = links::group(&position.group);
     let to = record.offset.to_string();
     let scope = format!("{}:{}", record.topic, record.partition);
@@ -225,6 +225,6 @@ fn reader(record: &ConsumedRecord, position: &GroupPosition) -> Markup {
     }
 }
 
-fn omitted(count: usize, noun: &str) -> Markup {
+fn omitted(count: usize, noun: &str) -> Html {
     html! { @if count > ROWS_MAX { p.dim { "The first " (ROWS_MAX) " of " (values::count(count, noun)) "." } } }
 }

@@ -1,6 +1,6 @@
 //! Records as the rows of a table.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_client::ConsumedRecord;
 use thalweg_operations::find::GroupPosition;
 use thalweg_operations::read::{Columns, Encoding, RecordAddress};
@@ -26,7 +26,7 @@ pub(in crate::pages) struct RecordTable {
 
 impl RecordTable {
     /// The style sheet shows the column of groups only for the hits of a search.
-    pub(in crate::pages) fn around(&self, rows: &Markup, is_selectable: bool) -> Markup {
+    pub(in crate::pages) fn around(&self, rows: &Html, is_selectable: bool) -> Html {
         html! {
             div.scroll { table #records .selectable[is_selectable] {
                 thead { tr {
@@ -44,7 +44,7 @@ impl RecordTable {
     }
 
     /// The rows of records, in their order.
-    pub(in crate::pages) async fn rows(&self, records: Vec<&ConsumedRecord>) -> Vec<Markup> {
+    pub(in crate::pages) async fn rows(&self, records: Vec<&ConsumedRecord>) -> Vec<Html> {
         let mut rows = Vec::new();
         for record in records {
             rows.push(self.row(record, None).await);
@@ -56,7 +56,7 @@ impl RecordTable {
         &self,
         record: &ConsumedRecord,
         groups: Option<&[GroupPosition]>,
-    ) -> Markup {
+    ) -> Html {
         let key = record.key.as_deref();
         let value = record.value.as_deref();
         let decoded = decode(&self.decoder, record).await;
@@ -101,8 +101,8 @@ impl RecordTable {
 /// The beginnings of a record's key and value, for the rows of other tables.
 #[derive(Debug)]
 pub(in crate::pages) struct Preview {
-    pub(in crate::pages) key: Markup,
-    pub(in crate::pages) value: Markup,
+    pub(in crate::pages) key: Html,
+    pub(in crate::pages) value: Html,
 }
 
 impl Preview {
@@ -120,7 +120,7 @@ async fn decode(decoder: &Decoder, record: &ConsumedRecord) -> DecodedRecord {
 }
 
 /// Names the groups that have passed the record, and counts the others.
-fn readers(groups: &[GroupPosition]) -> Markup {
+fn readers(groups: &[GroupPosition]) -> Html {
     let passed: Vec<_> = groups.iter().filter(|it| it.passed).collect();
     let uncertain = groups.iter().filter(|it| it.may_have_passed).count();
     html! {

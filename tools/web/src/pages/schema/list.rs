@@ -1,7 +1,7 @@
 //! The page `/schemas`, and the way from a record's schema to its version.
 
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use serde::Deserialize;
 use thalweg_operations::schemas::{self, SubjectSummary};
 use thalweg_operations::values::count;
@@ -86,7 +86,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
     Ok(viewer.page(page.summary(summary).actions(actions), &body))
 }
 
-fn no_subjects(viewer: &Viewer) -> Markup {
+fn no_subjects(viewer: &Viewer) -> Html {
     let hint = html! {
         p { "A subject appears when a serializer registers its schema, or with this command:" }
         (CommandLine::new("schema add", "orders-value").argument("order.avsc").markup(viewer))
@@ -94,7 +94,7 @@ fn no_subjects(viewer: &Viewer) -> Markup {
     ui::empty("There are no schemas yet", &hint)
 }
 
-fn table(summaries: &[SubjectSummary]) -> Markup {
+fn table(summaries: &[SubjectSummary]) -> Html {
     ui::ColumnTable::new("subjects", summaries)
         .column("Subject", "grow", |summary| {
             html! {
@@ -105,5 +105,5 @@ fn table(summaries: &[SubjectSummary]) -> Markup {
         .column("Format", "dim", |summary| html! { (summary.format) })
         .column("Version", "num", |summary| html! { (summary.version) })
         .column("Id", "num wide", |summary| html! { (summary.id) })
-        .render()
+        .to_html()
 }

@@ -1,8 +1,8 @@
 //! The page `/new-schema`: checks a schema, and registers it.
 
 use axum::http::StatusCode;
-use axum::response::{Html, IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::Warned;
 use thalweg_operations::schemas::{self, FormatName, NewSchema};
@@ -104,7 +104,7 @@ async fn edit(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
     Ok(page(&viewer, &fields, None))
 }
 
-async fn command(viewer: Viewer, Form(fields): Form<Fields>) -> Html<String> {
+async fn command(viewer: Viewer, Form(fields): Form<Fields>) -> Html {
     form::command_fragment(&viewer, &fields.command())
 }
 
@@ -169,7 +169,7 @@ fn page(viewer: &Viewer, fields: &Fields, report: Option<&ChangeNotice>) -> Resp
     form::with_status_of(viewer.page(page, &body), report)
 }
 
-fn formats(selected: FormatName) -> Markup {
+fn formats(selected: FormatName) -> Html {
     html! {
         select #schema-format name="format" {
             @for name in FORMATS {

@@ -1,8 +1,8 @@
 //! The pages `/schemas/S/settings` and `/schema-settings`: the level and the policies of a subject,
 //! or of the whole registry.
 
-use axum::response::{Html, Response};
-use maud::{Markup, html};
+use axum::response::Response;
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::schemas::{
     self, CompatibilitySetting, JsonPolicy, SettingChanges, SubjectSettings, Switch, ValueEnum,
@@ -63,15 +63,11 @@ async fn change_defaults(
     fields.submit(&viewer, None).await
 }
 
-async fn command(
-    viewer: Viewer,
-    Path(subject): Path<String>,
-    Form(fields): Form<Fields>,
-) -> Html<String> {
+async fn command(viewer: Viewer, Path(subject): Path<String>, Form(fields): Form<Fields>) -> Html {
     form::command_fragment(&viewer, &fields.command(Some(&subject)))
 }
 
-async fn command_for_defaults(viewer: Viewer, Form(fields): Form<Fields>) -> Html<String> {
+async fn command_for_defaults(viewer: Viewer, Form(fields): Form<Fields>) -> Html {
     form::command_fragment(&viewer, &fields.command(None))
 }
 
@@ -144,7 +140,7 @@ impl Fields {
         Ok(form::with_status_of(viewer.page(head, &body), report))
     }
 
-    fn choices(&self, settings: &SubjectSettings) -> Markup {
+    fn choices(&self, settings: &SubjectSettings) -> Html {
         let switch = |is_on| if is_on { "on" } else { "off" };
         html! {
             label.field {
@@ -184,7 +180,7 @@ fn chosen<T: ValueEnum>(label: &str, text: &str) -> Result<Option<T>, HttpError>
     form::optional(label, text, |text| T::from_str(text, true).map_err(expected))
 }
 
-fn select<T: ValueEnum>(field: &str, current: &str, selected: &str) -> Markup {
+fn select<T: ValueEnum>(field: &str, current: &str, selected: &str) -> Html {
     html! {
         select name=(field) {
             option value="" { "unchanged: " (current.to_lowercase()) }

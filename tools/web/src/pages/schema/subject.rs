@@ -1,7 +1,7 @@
 //! The page `/schemas/S`: one version of a subject, and its difference from the version before.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::schemas::{self, Change, ShownVersion};
 use thalweg_registry_client::{Version, VersionName};
@@ -92,7 +92,7 @@ fn head(viewer: &Viewer, shown: &ShownVersion) -> PageHead {
         .actions(actions)
 }
 
-fn deletions(shown: &ShownVersion) -> Markup {
+fn deletions(shown: &ShownVersion) -> Html {
     let ShownVersion { subject, version, .. } = shown;
     html! {
         div.buttons {
@@ -105,7 +105,7 @@ fn deletions(shown: &ShownVersion) -> Markup {
     }
 }
 
-fn versions(shown: &ShownVersion) -> Markup {
+fn versions(shown: &ShownVersion) -> Html {
     let mut all = [shown.versions.as_slice(), &shown.deleted_versions].concat();
     all.sort_unstable();
     let position = all.partition_point(|it| *it < shown.version);
@@ -126,7 +126,7 @@ fn versions(shown: &ShownVersion) -> Markup {
     }
 }
 
-fn references(shown: &ShownVersion) -> Markup {
+fn references(shown: &ShownVersion) -> Html {
     html! {
         div.scroll { table #references { tbody { @for it in &shown.references {
             @let target = it.target().seen_from(&shown.subject);
@@ -138,7 +138,7 @@ fn references(shown: &ShownVersion) -> Markup {
     }
 }
 
-fn difference(before: &str, after: &str) -> Markup {
+fn difference(before: &str, after: &str) -> Html {
     let lines = schemas::difference(before, after);
     let is_near_change = |index: usize| {
         let near = index.saturating_sub(CONTEXT_LINES)..lines.len().min(index + CONTEXT_LINES + 1);

@@ -1,8 +1,8 @@
 //! The page `/topics/T/add-partitions`.
 
 use axum::http::StatusCode;
-use axum::response::{Html, IntoResponse, Redirect, Response};
-use maud::html;
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::topics::{self, TopicChange};
 use thalweg_operations::values;
@@ -36,11 +36,7 @@ async fn blank(viewer: Viewer, Path(topic): Path<String>) -> Result<Response, Ht
     Growth::default().page(&viewer, &topic, None).await
 }
 
-async fn command(
-    viewer: Viewer,
-    Path(topic): Path<String>,
-    Form(growth): Form<Growth>,
-) -> Html<String> {
+async fn command(viewer: Viewer, Path(topic): Path<String>, Form(growth): Form<Growth>) -> Html {
     form::command_fragment(&viewer, &growth.command(&topic))
 }
 

@@ -1,7 +1,7 @@
 //! The page `/new-topic`. It is not below `/topics`, where any word may be the name of a topic.
 
-use axum::response::{Html, IntoResponse, Redirect, Response};
-use maud::html;
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::topics::{self, TopicRequest};
 use thalweg_operations::values;
@@ -35,7 +35,7 @@ async fn blank(viewer: Viewer) -> Response {
     NewTopic::default().page(&viewer, None)
 }
 
-async fn command(viewer: Viewer, Form(new): Form<NewTopic>) -> Html<String> {
+async fn command(viewer: Viewer, Form(new): Form<NewTopic>) -> Html {
     form::command_fragment(&viewer, &new.command())
 }
 

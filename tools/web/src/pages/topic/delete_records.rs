@@ -3,7 +3,7 @@
 //! The form carries the previewed offsets themselves, so records that arrive meanwhile stay.
 
 use axum::response::Response;
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use serde::Deserialize;
 use thalweg_client::Offset;
 use thalweg_operations::cluster::FullDisks;
@@ -108,7 +108,7 @@ impl Wanted {
         Ok(Some(DeletionPreview::of(&admin, topic, &plan).await?))
     }
 
-    fn form(&self, topic: &str) -> Markup {
+    fn form(&self, topic: &str) -> Html {
         html! {
             form #deletion-form .form action={ (links::topic(topic)) "/delete-records" } {
                 div.fields {
@@ -136,7 +136,7 @@ impl Wanted {
     }
 }
 
-fn confirmation(viewer: &Viewer, topic: &str, preview: &DeletionPreview) -> Markup {
+fn confirmation(viewer: &Viewer, topic: &str, preview: &DeletionPreview) -> Html {
     if preview.records.is_zero() {
         return ui::notice(Tone::Plain, &html! { "There is no record before this position." });
     }
@@ -167,7 +167,7 @@ fn parse_starts(text: &str) -> Result<Vec<(i32, Offset)>, &'static str> {
     starts.ok_or("expected partitions with offsets, such as 0:4711; preview the deletion again")
 }
 
-fn table(preview: &DeletionPreview) -> Markup {
+fn table(preview: &DeletionPreview) -> Html {
     let offsets = |start: Offset, end: Offset| match end.since(start) {
         ..=0 => "none".to_owned(),
         _ => format!("{} to {}", values::grouped(start.get()), values::grouped(end.get() - 1)),
@@ -176,5 +176,5 @@ fn table(preview: &DeletionPreview) -> Markup {
         .column("Partition", "num", |range| html! { (range.partition) })
         .column("Deleted offsets", "", |range| offsets(range.log_start, range.new_start))
         .column("Kept offsets", "grow", |range| offsets(range.new_start, range.high_watermark))
-        .render()
+        .to_html()
 }

@@ -1,7 +1,7 @@
 //! The head that all tabs of a topic share.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::values;
 
@@ -37,7 +37,7 @@ const TABS: [TabLink; 5] = [
 const PROBLEMS_MAX: usize = 3;
 
 /// The whole page, with `body` below the tabs.
-pub(super) fn frame(viewer: &Viewer, topic: &str, current: Tab, body: &Markup) -> Response {
+pub(super) fn frame(viewer: &Viewer, topic: &str, current: Tab, body: &Html) -> Response {
     let href = links::topic(topic);
     let summary = html! {
         @if let Some(it) = viewer.snapshot.figures.topic(topic) {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_client::{DescribedTopic, StartAt};
 use thalweg_operations::read::{
     self, Columns, Direction, End, Gap, Positions, ReadRequest, RecordPage, Start,
@@ -33,7 +33,7 @@ pub(super) async fn tab(
     topic: &DescribedTopic,
     search: &SearchForm,
     cursor: &str,
-) -> Markup {
+) -> Html {
     let columns = form::columns(&search.columns);
     let decoder = viewer.decoder.clone();
     let table = record::RecordTable {
@@ -119,7 +119,7 @@ async fn list(
     Ok(Update { state: TableMode::Newest, status, rows: table.rows(records).await })
 }
 
-fn heading(page: &RecordPage, direction: Direction, is_newest: bool) -> Markup {
+fn heading(page: &RecordPage, direction: Direction, is_newest: bool) -> Html {
     let records = values::count(page.records.len(), "record");
     html! {
         @if page.records.is_empty() && page.is_cut {
@@ -143,7 +143,7 @@ fn paging_links(
     page: &RecordPage,
     direction: Direction,
     is_newest: bool,
-) -> Markup {
+) -> Html {
     let href = links::topic(topic);
     let view = [("partition", search.partition.as_str()), ("columns", &search.columns)];
     let next = page.next.as_ref().filter(|_| !page.records.is_empty()).map(|cursor| {

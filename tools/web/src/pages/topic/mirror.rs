@@ -1,6 +1,6 @@
 //! The state of a mirror, above each tab of its topic.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_client::DescribedTopic;
 use thalweg_operations::migration::{self, CopyState, MirrorStatus};
 
@@ -8,7 +8,7 @@ use crate::pages::ui::{self, Tone};
 use crate::pages::viewer::Viewer;
 
 /// Nothing for a topic that is no mirror.
-pub(super) async fn notice(viewer: &Viewer, topic: &DescribedTopic) -> Markup {
+pub(super) async fn notice(viewer: &Viewer, topic: &DescribedTopic) -> Html {
     let notice = match migration::mirror_status(&viewer.client.admin(), topic).await {
         // A refresh empties the notice of a mirror that was promoted meanwhile.
         Ok(None) if viewer.is_refresh => html! {},
@@ -22,7 +22,7 @@ pub(super) async fn notice(viewer: &Viewer, topic: &DescribedTopic) -> Markup {
     html! { div #mirror data-live { (notice) } }
 }
 
-fn state(status: &MirrorStatus) -> Markup {
+fn state(status: &MirrorStatus) -> Html {
     html! {
         p data-state=(status.state.name()) {
             strong { "This topic is a read-only mirror. " } (status.sentence()) ". "

@@ -1,7 +1,7 @@
 //! The page `/topics/T`, which shows one of its tabs.
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::{schemas, trash};
 
@@ -86,7 +86,7 @@ async fn page(
     Ok(frame(&viewer, &name, tab, &html! { (mirror) (body) }))
 }
 
-async fn subjects(viewer: &Viewer, topic: &str) -> Markup {
+async fn subjects(viewer: &Viewer, topic: &str) -> Html {
     let subjects = schemas::subjects_of_topic(&viewer.registry(), topic).await;
     html! {
         @if !subjects.is_empty() {

@@ -1,6 +1,6 @@
 //! The tab with the partitions of a topic, and its charts.
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use thalweg_client::{BrokerId, DescribedPartition, DescribedTopic};
 use thalweg_operations::monitor::{Metric, Rate};
 use thalweg_operations::remote::{Tiers, is_tiered};
@@ -17,7 +17,7 @@ pub(super) fn routes() -> Vec<Route> {
     add_partitions::routes().into_iter().chain(delete_records::routes()).collect()
 }
 
-pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<usize>) -> Markup {
+pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<usize>) -> Html {
     let lagging = topics::lagging(&viewer.client.admin(), topic).await;
     let tiers = Tiers::find(&viewer.client.admin(), topic).await;
     let minimum = topics::insync_replicas_min(topic);
@@ -68,7 +68,7 @@ pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<us
     }
 }
 
-fn tier_table(rows: &[(&DescribedPartition, String)], tiers: &Tiers) -> Markup {
+fn tier_table(rows: &[(&DescribedPartition, String)], tiers: &Tiers) -> Html {
     ui::ColumnTable::new("tiers", rows.iter().map(|(it, _)| it.partition))
         .column("Partition", "num", |partition| html! { (partition.get()) })
         .column("Local start", "num", |partition| ui::number(tiers.local_start(partition)))
@@ -77,7 +77,7 @@ fn tier_table(rows: &[(&DescribedPartition, String)], tiers: &Tiers) -> Markup {
         .column("Remote size", "num", |partition| {
             ui::size(tiers.remote_bytes(partition).map_or(-1, u64::cast_signed))
         })
-        .render()
+        .to_html()
 }
 
 /// Each row is a partition with its problems.
@@ -85,7 +85,7 @@ fn partition_table(
     topic: &str,
     rows: &[(&DescribedPartition, String)],
     rate: impl Fn(&DescribedPartition) -> Option<Rate>,
-) -> Markup {
+) -> Html {
     let known = |number: i64| ui::number((number >= 0).then_some(number));
     ui::ColumnTable::new("partitions", rows)
         .column("Partition", "num", |(described, _)| {
@@ -100,10 +100,10 @@ fn partition_table(
         .column("Size", "num wide", |(it, _)| ui::size(it.log_bytes))
         .column("Records/s", "num wide", |(it, _)| ui::rate(rate(it)))
         .column("State", "grow", |(it, problems)| state(it, problems))
-        .render()
+        .to_html()
 }
 
-fn state(it: &DescribedPartition, problems: &str) -> Markup {
+fn state(it: &DescribedPartition, problems: &str) -> Html {
     match problems {
         "" => ui::badge(Tone::Good, "healthy"),
         _ if it.leader == BrokerId::NONE || it.error.is_some() => ui::badge(Tone::Bad, problems),

@@ -1,8 +1,8 @@
 //! The page `/topics/T/publish`: publishes one record, and leads to its page.
 
 use axum::http::StatusCode;
-use axum::response::{Html, IntoResponse, Redirect, Response};
-use maud::{Markup, html};
+use axum::response::{IntoResponse, Redirect, Response};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::{Delivered, Isolation};
 use thalweg_operations::publish::{
@@ -93,7 +93,7 @@ async fn command(
     viewer: Viewer,
     Path(topic): Path<String>,
     Form(fields): Form<DraftFields>,
-) -> Html<String> {
+) -> Html {
     form::command_fragment(&viewer, &fields.command(&topic))
 }
 
@@ -188,7 +188,7 @@ async fn schema_warning(
     missing_schema(caller.client(), &viewer.decoder, &request, draft).await
 }
 
-fn encoding_field(label: &str, name: &str, encoding: Encoding) -> Markup {
+fn encoding_field(label: &str, name: &str, encoding: Encoding) -> Html {
     html! {
         label.field {
             span { (label) }
@@ -201,7 +201,7 @@ fn encoding_field(label: &str, name: &str, encoding: Encoding) -> Markup {
 }
 
 /// Any subject may be typed; those of the topic are offered.
-fn schema_fields(fields: &DraftFields, subjects: &[String]) -> Markup {
+fn schema_fields(fields: &DraftFields, subjects: &[String]) -> Html {
     let is_used =
         !(subjects.is_empty() && fields.key_schema.is_empty() && fields.value_schema.is_empty());
     let default_type = if fields.origins.is_empty() { "the first" } else { "as copied" };
@@ -234,7 +234,7 @@ fn schema_fields(fields: &DraftFields, subjects: &[String]) -> Markup {
 }
 
 /// The style sheet shows the button only while the field above it is empty.
-fn example_button(field: &str, subject: &str) -> Markup {
+fn example_button(field: &str, subject: &str) -> Html {
     html! {
         div.example {
             button id={ (field) "-example" } type="button" data-example-for=(field) { "Use this example" }
@@ -248,7 +248,7 @@ fn page(
     topic: &str,
     fields: &DraftFields,
     offers: &SchemaOffers,
-    notice: &Markup,
+    notice: &Html,
 ) -> Response {
     let href = links::topic(topic);
     let body = html! {

@@ -1,6 +1,6 @@
 //! The tab with the groups that read a topic.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::monitor::Diagnosed;
 use thalweg_operations::sorting::sort_by_key;
 
@@ -31,7 +31,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-pub(super) fn tab(viewer: &Viewer, topic: &str, page: Option<usize>) -> Markup {
+pub(super) fn tab(viewer: &Viewer, topic: &str, page: Option<usize>) -> Html {
     let groups = viewer.snapshot.figures.groups.iter();
     let mut readers: Vec<_> = groups.filter_map(|group| Reader::of(group, topic)).collect();
     sort_by_key(&mut readers, |it| it.group.sort_key());

@@ -1,7 +1,7 @@
 //! Publishes the selected records of the table to another topic.
 
-use axum::response::{Html, Response};
-use maud::{Markup, html};
+use axum::response::Response;
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::FailureKind;
 use thalweg_operations::publish::{CopyKind, CopyRequest, Publisher, Republished, republish};
@@ -47,7 +47,7 @@ impl Selected {
 
 /// The form to which the check boxes of the rows belong. The style sheet shows it while a row is
 /// selected.
-pub(super) fn bar(topic: &str) -> Markup {
+pub(super) fn bar(topic: &str) -> Html {
     html! {
         form #republish method="post" action=(action(topic)) data-command={ (action(topic)) "/command" } {
             (controls(""))
@@ -60,7 +60,7 @@ fn action(topic: &str) -> String {
     format!("{}/republish", links::topic(topic))
 }
 
-fn controls(target: &str) -> Markup {
+fn controls(target: &str) -> Html {
     html! {
         div.toolbar {
             label for="republish-to" { "Publish the selected records to" }
@@ -74,7 +74,7 @@ async fn command(
     viewer: Viewer,
     Path(topic): Path<String>,
     Form(selected): Form<Selected>,
-) -> Html<String> {
+) -> Html {
     form::command_fragment(&viewer, &selected.command(&topic))
 }
 
@@ -124,7 +124,7 @@ async fn publish(
     Ok(form::with_status(page, copies.as_ref().err()))
 }
 
-fn done(source: &str, target: &str, copies: &[Republished]) -> Markup {
+fn done(source: &str, target: &str, copies: &[Republished]) -> Html {
     let link = |topic, partition, offset| {
         html! { a href=(links::record(topic, partition, offset)) { (topic) " " (partition) "/" (offset) } }
     };

@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
-use axum::response::{Html, Response};
+use axum::response::Response;
 use futures_util::stream;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::{DescribedTopic, SearchCursor, StartAt};
 use thalweg_operations::export::GUARD_RULE;
@@ -163,7 +163,7 @@ impl SearchForm {
     }
 
     /// The buttons that download all hits, or without a search text all records of the range.
-    pub(super) fn downloads(&self, topic: &str) -> Markup {
+    pub(super) fn downloads(&self, topic: &str) -> Html {
         let is_search = !self.q.is_empty();
         let path =
             format!("/v1{}/{}", links::topic(topic), if is_search { "find" } else { "records" });
@@ -207,7 +207,7 @@ impl SearchForm {
     }
 
     /// `buttons` follow the fields.
-    pub(super) fn form(&self, viewer: &Viewer, topic: &DescribedTopic, buttons: &Markup) -> Markup {
+    pub(super) fn form(&self, viewer: &Viewer, topic: &DescribedTopic, buttons: &Html) -> Html {
         let href = links::topic(&topic.name);
         let bound = "A time (2018-02-01T12:30:00Z), how long ago (1h), or an offset";
         html! {
@@ -242,7 +242,7 @@ async fn command(
     viewer: Viewer,
     Path(topic): Path<String>,
     Form(search): Form<SearchForm>,
-) -> Html<String> {
+) -> Html {
     form::command_fragment(&viewer, &search.command(&topic))
 }
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use axum::response::{Html, Response};
-use maud::{Markup, html};
+use axum::response::Response;
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::{ConfigSource, DescribedTopic, TopicLimits};
 use thalweg_operations::sorting::sort_by_key;
@@ -52,7 +52,7 @@ struct Setting {
     confirm: Option<String>,
 }
 
-pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic) -> Markup {
+pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic) -> Html {
     let retention = topic.configs.iter().find(|it| it.key == "retention.ms");
     let setting = retention.map(|config| Setting {
         key: config.key.clone(),
@@ -62,11 +62,7 @@ pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic) -> Markup {
     body(viewer, topic, &setting.unwrap_or_default(), None).await
 }
 
-async fn command(
-    viewer: Viewer,
-    Path(topic): Path<String>,
-    Form(setting): Form<Setting>,
-) -> Html<String> {
+async fn command(viewer: Viewer, Path(topic): Path<String>, Form(setting): Form<Setting>) -> Html {
     form::command_fragment(&viewer, &setting.command(&topic))
 }
 
@@ -116,7 +112,7 @@ async fn body(
     topic: &DescribedTopic,
     setting: &Setting,
     report: Option<&ChangeNotice>,
-) -> Markup {
+) -> Html {
     let sources = SettingSources::find(&viewer.client.admin(), topic).await;
     let validation = validation::section(viewer, topic).await;
     let limits = topics::find_limits(&viewer.client.admin(), topic).await;
@@ -156,7 +152,7 @@ async fn body(
 }
 
 /// Also for users who may not see the problems of the cluster.
-fn limits_section(limits: &TopicLimits) -> Markup {
+fn limits_section(limits: &TopicLimits) -> Html {
     let body = html! {
         div #limits .stack {
             @if let Some(stop) = &limits.stop {
@@ -171,7 +167,7 @@ fn limits_section(limits: &TopicLimits) -> Markup {
 }
 
 /// For a protected topic, the remedy takes the place of the form.
-async fn deletion_form(viewer: &Viewer, topic: &DescribedTopic) -> Markup {
+async fn deletion_form(viewer: &Viewer, topic: &DescribedTopic) -> Html {
     if topics::has_protection(topic) {
         return html! {
             p #protection {
@@ -234,7 +230,7 @@ impl Setting {
         Ok(form::reported(altered, |_| format!("`{}` is changed.", self.key)))
     }
 
-    fn question(&self, viewer: &Viewer, topic: &str, losses: &[String]) -> Markup {
+    fn question(&self, viewer: &Viewer, topic: &str, losses: &[String]) -> Html {
         let href = links::topic(topic);
         let value = Some(self.value.trim()).filter(|it| !it.is_empty()).unwrap_or("its default");
         let effect = html! {
@@ -262,7 +258,7 @@ impl Setting {
         }
     }
 
-    fn form(&self, viewer: &Viewer, topic: &DescribedTopic) -> Markup {
+    fn form(&self, viewer: &Viewer, topic: &DescribedTopic) -> Html {
         let action = format!("{}/settings", links::topic(&topic.name));
         let is_unset = |key: &&str| topic.configs.iter().all(|config| config.key != *key);
         let unset: Vec<&str> = UNLISTED.into_iter().filter(is_unset).collect();

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use futures_util::{StreamExt, stream};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::{Client, ConsumeError, ConsumedRecord};
 use thalweg_operations::read::{self, End, Gap, RangeReader, ReadRequest, Start};
@@ -57,7 +57,7 @@ struct Parameters {
 }
 
 /// The rows of records that are given oldest first.
-async fn rows(table: &record::RecordTable, records: &[ConsumedRecord]) -> Vec<Markup> {
+async fn rows(table: &record::RecordTable, records: &[ConsumedRecord]) -> Vec<Html> {
     table.rows(records.iter().rev().collect()).await
 }
 
@@ -176,7 +176,7 @@ impl RowLimiter {
         }
     }
 
-    fn status(&self) -> Markup {
+    fn status(&self) -> Html {
         let bound = if self.has_jumped { "at least " } else { "" };
         html! {
             (ui::badge(Tone::Good, "Live")) " " (bound) (values::count(self.received, "new record"))

@@ -9,7 +9,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt, stream};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 use thalweg_operations::Failure;
 
@@ -49,12 +49,12 @@ impl TableMode {
 #[derive(Debug)]
 pub(super) struct Update {
     pub(super) state: TableMode,
-    pub(super) status: Markup,
-    pub(super) rows: Vec<Markup>,
+    pub(super) status: Html,
+    pub(super) rows: Vec<Html>,
 }
 
 impl Update {
-    pub(super) const fn without_rows(state: TableMode, status: Markup) -> Self {
+    pub(super) const fn without_rows(state: TableMode, status: Html) -> Self {
         Self { state, status, rows: Vec::new() }
     }
 
@@ -62,7 +62,7 @@ impl Update {
         Self::without_rows(TableMode::Failed, ui::notice(Tone::Bad, &ui::prose(message)))
     }
 
-    pub(super) fn joined_rows(&self) -> Markup {
+    pub(super) fn joined_rows(&self) -> Html {
         html! { @for row in &self.rows { (row) } }
     }
 
@@ -78,7 +78,7 @@ impl From<Failure> for Update {
 }
 
 /// Lists the parts of a range that the table lacks, if there are any.
-pub(super) fn left_out(parts: &[String]) -> Markup {
+pub(super) fn left_out(parts: &[String]) -> Html {
     html! {
         @if !parts.is_empty() {
             div #left-out { (ui::notice(Tone::Warn, &html! {

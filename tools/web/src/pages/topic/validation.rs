@@ -1,6 +1,6 @@
 //! The schemas that a topic demands, and the clients whose records have lacked them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_client::DescribedTopic;
 use thalweg_operations::topics::{Demands, InvalidClient, Validation};
 use thalweg_operations::values;
@@ -12,7 +12,7 @@ use crate::pages::viewer::Viewer;
 const CLIENTS_MAX: usize = 50;
 
 /// A line that leads to [`section`]. Nothing for a topic without validation.
-pub(super) fn summary(topic: &DescribedTopic) -> Markup {
+pub(super) fn summary(topic: &DescribedTopic) -> Html {
     html! {
         @if let Some(demands) = Demands::of(topic) {
             p #topic-validation .dim {
@@ -24,7 +24,7 @@ pub(super) fn summary(topic: &DescribedTopic) -> Markup {
 }
 
 /// Nothing for a topic without validation.
-pub(super) async fn section(viewer: &Viewer, topic: &DescribedTopic) -> Markup {
+pub(super) async fn section(viewer: &Viewer, topic: &DescribedTopic) -> Html {
     let Some(validation) = Validation::find(&viewer.client.admin(), topic).await else {
         return html! {};
     };
@@ -44,7 +44,7 @@ pub(super) async fn section(viewer: &Viewer, topic: &DescribedTopic) -> Markup {
     ui::section("Validation", &html! {}, &body)
 }
 
-fn table(clients: &[InvalidClient]) -> Markup {
+fn table(clients: &[InvalidClient]) -> Html {
     html! {
         div.scroll { table #invalid-records {
             thead { tr {

@@ -3,7 +3,7 @@
 //! Lines are drawn in an inner picture that stretches. Labels are placed by percentages in the
 //! outer picture, so that they keep their size at any width.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::monitor::{Series, SeriesUnit};
 
 use super::plot::{EXTENT, Paths, Period, Scale, label, tick};
@@ -17,7 +17,7 @@ type Points = Vec<(i64, Option<i64>)>;
 
 /// A chart of up to six labelled lines of one unit. The script shows the values below the pointer,
 /// from `data-values`.
-pub(crate) fn chart(title: &str, lines: &[(&str, Series)]) -> Markup {
+pub(crate) fn chart(title: &str, lines: &[(&str, Series)]) -> Html {
     let Some((_, first)) = lines.first() else { return html! {} };
     let period = Period::of(first);
     let unit = first.unit;
@@ -61,7 +61,7 @@ fn percent(coordinate: i64) -> String {
     format!("{}.{}%", coordinate * 100 / EXTENT, coordinate * 1_000 / EXTENT % 10)
 }
 
-fn axes(period: Period, scale: Scale, unit: SeriesUnit) -> Markup {
+fn axes(period: Period, scale: Scale, unit: SeriesUnit) -> Html {
     html! {
         @for value in (0..=scale.steps).map(|step| scale.step.saturating_mul(step)) {
             @let y = percent(scale.y(value));
@@ -82,7 +82,7 @@ fn axes(period: Period, scale: Scale, unit: SeriesUnit) -> Markup {
     }
 }
 
-fn line(points: &Points, scale: Scale, has_area: bool) -> Markup {
+fn line(points: &Points, scale: Scale, has_area: bool) -> Html {
     let paths = Paths::of(points, scale);
     html! {
         svg viewBox=(VIEW_BOX) preserveAspectRatio="none" {
@@ -96,7 +96,7 @@ fn line(points: &Points, scale: Scale, has_area: bool) -> Markup {
 }
 
 /// A small chart without labels, for a row of a table.
-pub(crate) fn sparkline(series: &Series) -> Markup {
+pub(crate) fn sparkline(series: &Series) -> Html {
     let points = Period::tight(series).thin(series, SPARKLINE_POINTS_MAX);
     let highest = points.iter().filter_map(|it| it.1).max().unwrap_or(0);
     let paths = Paths::of(&points, Scale::tight(highest.saturating_add(highest / 8)));

@@ -1,6 +1,6 @@
 //! The large figures at the top of a page.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::monitor::{Rate, short};
 use thalweg_operations::values;
 
@@ -51,7 +51,7 @@ impl Figure {
 }
 
 /// A row of figures with their labels.
-pub(crate) fn stats(items: &[(&'static str, Figure)]) -> Markup {
+pub(crate) fn stats(items: &[(&'static str, Figure)]) -> Html {
     html! {
         dl.stats {
             @for (label, figure) in items {

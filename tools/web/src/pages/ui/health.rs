@@ -1,6 +1,6 @@
 //! Shows the health of partitions, topics and groups, and entries of the list of problems.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::health::ShownProblem;
 use thalweg_operations::monitor::{MonitoredPartition, MonitoredTopic, Rate};
 use thalweg_operations::values;
@@ -71,7 +71,7 @@ pub(crate) fn topic_tone(topic: &MonitoredTopic) -> Tone {
 }
 
 /// An entry of the list of problems, with its remedy.
-pub(crate) fn problem(tone: Tone, problem: &ShownProblem) -> Markup {
+pub(crate) fn problem(tone: Tone, problem: &ShownProblem) -> Html {
     let remedy = html! { div.dim { (text::prose(&text::capitalised(&problem.remedy))) } };
     // A capital would change the topic's name.
     let first_word = problem.message.split([' ', ',', ':']).next();
@@ -81,7 +81,7 @@ pub(crate) fn problem(tone: Tone, problem: &ShownProblem) -> Markup {
 }
 
 /// Marks a topic whose records come from another cluster, or go to the store.
-pub(crate) fn topic_marks(topic: &MonitoredTopic) -> Markup {
+pub(crate) fn topic_marks(topic: &MonitoredTopic) -> Html {
     html! {
         @if topic.is_mirror { " " span.tag { "mirror" } }
         @if topic.is_tiered { " " span.tag { "tiered" } }
@@ -89,10 +89,7 @@ pub(crate) fn topic_marks(topic: &MonitoredTopic) -> Markup {
 }
 
 /// `problem` is the gravest entry about the topic in the list of problems.
-pub(crate) fn topic_health(
-    topic: &MonitoredTopic,
-    problem: Option<(Tone, &ShownProblem)>,
-) -> Markup {
+pub(crate) fn topic_health(topic: &MonitoredTopic, problem: Option<(Tone, &ShownProblem)>) -> Html {
     let worst = Health::of_topic(topic);
     if let Some((tone, problem)) = problem.filter(|_| worst <= Health::Moving) {
         return badge(tone, &problem.code.replace('-', " "));
@@ -104,7 +101,7 @@ pub(crate) fn topic_health(
     badge(worst.tone(), &format!("{} {}", values::grouped(count), worst.words()))
 }
 
-pub(crate) fn group_state(state: &str) -> Markup {
+pub(crate) fn group_state(state: &str) -> Html {
     match state {
         "stable" => badge(Tone::Good, state),
         "empty" => badge(Tone::Plain, "no members"),
@@ -113,7 +110,7 @@ pub(crate) fn group_state(state: &str) -> Markup {
 }
 
 /// One cell for each partition, coloured by its health and shaded by its write rate.
-pub(crate) fn strip(topics: &[&MonitoredTopic]) -> Markup {
+pub(crate) fn strip(topics: &[&MonitoredTopic]) -> Html {
     let all = topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (*topic, it)));
     let all: Vec<(&MonitoredTopic, &MonitoredPartition)> = all.collect();
     let tenths =

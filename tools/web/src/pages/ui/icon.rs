@@ -1,6 +1,6 @@
 //! Line drawings on a grid of 16 by 16, in the colour of the text around them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Icon {
@@ -71,12 +71,12 @@ impl Icon {
     }
 }
 
-pub(crate) fn icon(icon: Icon) -> Markup {
+pub(crate) fn icon(icon: Icon) -> Html {
     html! { svg.icon viewBox="0 0 16 16" aria-hidden="true" { path d=(icon.path()) {} } }
 }
 
 /// The contour lines of a valley, and the line along its bottom: a thalweg.
-pub(crate) fn logo() -> Markup {
+pub(crate) fn logo() -> Html {
     html! {
         svg.logo viewBox="0 0 32 32" aria-hidden="true" {
             rect width="32" height="32" rx="8" {}

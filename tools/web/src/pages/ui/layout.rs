@@ -1,6 +1,6 @@
 //! The document around every page: the sidebar, the head with its tabs, and the dialogs.
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::icon::{Icon, icon, logo};
 use super::parts::{Tone, badge};
@@ -64,10 +64,10 @@ pub(crate) struct Sidebar<'a> {
 pub(crate) struct PageHead {
     section: Option<Section>,
     title: String,
-    crumbs: Vec<Markup>,
-    summary: Option<Markup>,
-    actions: Option<Markup>,
-    tabs: Vec<Markup>,
+    crumbs: Vec<Html>,
+    summary: Option<Html>,
+    actions: Option<Html>,
+    tabs: Vec<Html>,
 }
 
 impl PageHead {
@@ -84,11 +84,11 @@ impl PageHead {
     }
 
     /// Sets the line beside the title, which the script keeps up to date.
-    pub(crate) fn summary(self, summary: Markup) -> Self {
+    pub(crate) fn summary(self, summary: Html) -> Self {
         Self { summary: Some(summary), ..self }
     }
 
-    pub(crate) fn actions(self, actions: Markup) -> Self {
+    pub(crate) fn actions(self, actions: Html) -> Self {
         Self { actions: Some(actions), ..self }
     }
 
@@ -103,7 +103,7 @@ impl PageHead {
 
     /// The whole document. `is_live` lets the script fetch its URL again, to update the elements
     /// with `data-live`.
-    pub(crate) fn render(self, sidebar: &Sidebar<'_>, is_live: bool, body: &Markup) -> Markup {
+    pub(crate) fn render(self, sidebar: &Sidebar<'_>, is_live: bool, body: &Html) -> Html {
         let content = html! {
             a.skip href="#main" { "Skip to the content" }
             (self.sidebar(sidebar))
@@ -117,7 +117,7 @@ impl PageHead {
         document(&self.title, &content)
     }
 
-    fn head(&self) -> Markup {
+    fn head(&self) -> Html {
         html! {
             header.head {
                 div.title {
@@ -133,7 +133,7 @@ impl PageHead {
         }
     }
 
-    fn sidebar(&self, sidebar: &Sidebar<'_>) -> Markup {
+    fn sidebar(&self, sidebar: &Sidebar<'_>) -> Html {
         let is_offered = |section| {
             !(sidebar.hides_cluster
                 && matches!(
@@ -185,7 +185,7 @@ impl PageHead {
     }
 }
 
-fn dialogs() -> Markup {
+fn dialogs() -> Html {
     html! {
         dialog #jump aria-label="Jump to a topic or group" {
             label.search {
@@ -204,7 +204,7 @@ fn dialogs() -> Markup {
 }
 
 /// A document with the style sheet and the script, but without a sidebar.
-pub(crate) fn document(title: &str, body: &Markup) -> Markup {
+pub(crate) fn document(title: &str, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {

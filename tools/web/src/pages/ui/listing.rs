@@ -1,6 +1,6 @@
 //! Filters, sorts and pages long tables. All their state is in the URL.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::values::grouped;
 
 use super::icon::{Icon, icon};
@@ -31,7 +31,7 @@ impl Paging {
     }
 
     /// Links to the neighbouring pages, if there are any.
-    pub(crate) fn links(self, href: impl Fn(usize) -> String) -> Markup {
+    pub(crate) fn links(self, href: impl Fn(usize) -> String) -> Html {
         let range = self.range();
         html! {
             @if self.rows > ROWS_PER_PAGE {
@@ -68,7 +68,7 @@ impl FilterAndOrder<'_> {
     }
 
     /// The form with the filter, followed by `controls`.
-    pub(crate) fn form(&self, placeholder: &str, controls: &Markup) -> Markup {
+    pub(crate) fn form(&self, placeholder: &str, controls: &Html) -> Html {
         html! {
             form.toolbar data-filter action=(self.path) role="search" {
                 label.search {
@@ -84,11 +84,11 @@ impl FilterAndOrder<'_> {
     }
 
     /// The heading of a column, as a link that sorts by it.
-    pub(crate) fn heading(&self, label: &str, sort: &str) -> Markup {
+    pub(crate) fn heading(&self, label: &str, sort: &str) -> Html {
         html! { a.sort.current[sort == self.sort] href=(self.href(sort, "")) { (label) } }
     }
 
-    pub(crate) fn pages(&self, paging: Paging) -> Markup {
+    pub(crate) fn pages(&self, paging: Paging) -> Html {
         paging.links(|page| self.href(self.sort, &page.to_string()))
     }
 }

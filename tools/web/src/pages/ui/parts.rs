@@ -1,6 +1,6 @@
 //! Small components.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::icon::{Icon, icon};
 use super::text::name;
@@ -38,17 +38,17 @@ impl Tone {
     }
 }
 
-pub(crate) fn badge(tone: Tone, word: &str) -> Markup {
+pub(crate) fn badge(tone: Tone, word: &str) -> Html {
     html! { span.badge data-tone=(tone.name()) { (word) } }
 }
 
 /// A link whose text is the name of a topic, a group or a user.
-pub(crate) fn link(href: &str, text: &str) -> Markup {
+pub(crate) fn link(href: &str, text: &str) -> Html {
     html! { a href=(href) { (name(text)) } }
 }
 
 /// The answer to the main question of a page, in one sentence.
-pub(crate) fn verdict(tone: Tone, headline: &str, detail: &Markup) -> Markup {
+pub(crate) fn verdict(tone: Tone, headline: &str, detail: &Html) -> Html {
     html! {
         div #verdict .verdict data-live data-tone=(tone.name()) {
             span.mark { (icon(tone.icon())) }
@@ -57,7 +57,7 @@ pub(crate) fn verdict(tone: Tone, headline: &str, detail: &Markup) -> Markup {
     }
 }
 
-pub(crate) fn notice(tone: Tone, body: &Markup) -> Markup {
+pub(crate) fn notice(tone: Tone, body: &Html) -> Html {
     html! {
         div.notice data-tone=(tone.name()) {
             @if tone != Tone::Plain { (icon(tone.icon())) }
@@ -66,17 +66,17 @@ pub(crate) fn notice(tone: Tone, body: &Markup) -> Markup {
     }
 }
 
-pub(crate) fn section(title: &str, aside: &Markup, body: &Markup) -> Markup {
+pub(crate) fn section(title: &str, aside: &Html, body: &Html) -> Html {
     html! { section { header { h2 { (title) } div.aside { (aside) } } (body) } }
 }
 
 /// Stands in for a list without rows, and says how it gets some.
-pub(crate) fn empty(title: &str, hint: &Markup) -> Markup {
+pub(crate) fn empty(title: &str, hint: &Html) -> Html {
     html! { div.empty { h2 { (name(title)) } div { (hint) } } }
 }
 
 /// A line for a shell, which is quoted already.
-pub(crate) fn command_line(line: &str) -> Markup {
+pub(crate) fn command_line(line: &str) -> Html {
     html! {
         div.shell {
             code.command { (name(line)) }
@@ -88,7 +88,7 @@ pub(crate) fn command_line(line: &str) -> Markup {
 }
 
 /// A bar that shows a share.
-pub(crate) fn meter(part: u64, whole: u64, tone: Tone) -> Markup {
+pub(crate) fn meter(part: u64, whole: u64, tone: Tone) -> Html {
     let percent = (u128::from(part.min(whole)) * 100).div_ceil(u128::from(whole.max(1)));
     html! {
         svg.meter data-tone=(tone.name()) role="img" aria-label={ (percent) " %" } {

@@ -1,6 +1,6 @@
 //! The table of the settings of a topic or a broker.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::text::{name, prose};
 
@@ -13,7 +13,7 @@ pub(crate) struct SettingRow<'a> {
     pub(crate) is_changed: bool,
 }
 
-pub(crate) fn settings_table<'a>(id: &str, rows: impl Iterator<Item = SettingRow<'a>>) -> Markup {
+pub(crate) fn settings_table<'a>(id: &str, rows: impl Iterator<Item = SettingRow<'a>>) -> Html {
     html! {
         div.scroll { table.settings id=(id) {
             thead { tr { th { "Setting" } th { "Value" } th { "From" } th.wide { "Meaning" } } }

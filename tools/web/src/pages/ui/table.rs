@@ -2,16 +2,16 @@
 //!
 //! A table whose rows or cells have attributes of their own is written as markup instead.
 
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 
 /// The classes that align, widen or hide a whole column. Other classes apply only to its cells.
 const COLUMN_CLASSES: [&str; 4] = ["grow", "num", "spare", "wide"];
 
 pub(crate) struct ColumnTable<Row> {
     id: &'static str,
-    headings: Vec<Markup>,
+    headings: Vec<Html>,
     /// Each row with its cells so far.
-    rows: Vec<(Row, Vec<Markup>)>,
+    rows: Vec<(Row, Vec<Html>)>,
 }
 
 impl<Row: Copy> ColumnTable<Row> {
@@ -21,9 +21,9 @@ impl<Row: Copy> ColumnTable<Row> {
     }
 
     /// Adds a column. Spaces separate its `classes`. The heading may be empty.
-    pub(crate) fn column<Content: Render>(
+    pub(crate) fn column<Content: ToHtml>(
         mut self,
-        heading: impl Render,
+        heading: impl ToHtml,
         classes: &str,
         content: impl Fn(Row) -> Content,
     ) -> Self {
@@ -35,31 +35,31 @@ impl<Row: Copy> ColumnTable<Row> {
     }
 }
 
-impl<Row> Render for ColumnTable<Row> {
-    fn render(&self) -> Markup {
-        html! {
+impl<Row> ToHtml for ColumnTable<Row> {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(html! {
             div.scroll { table id=(self.id) {
                 thead { tr { @for heading in &self.headings { (heading) } } }
                 tbody { @for (_, cells) in &self.rows { tr { @for cell in cells { (cell) } } } }
             } }
-        }
+        });
     }
 }
 
-fn heading_cell(heading: &dyn Render, classes: &str) -> Markup {
+fn heading_cell(heading: &dyn ToHtml, classes: &str) -> Html {
     let shared: Vec<_> =
         classes.split(' ').filter(|class| COLUMN_CLASSES.contains(class)).collect();
     let classes = shared.join(" ");
-    let heading = heading.render();
+    let heading = heading.to_html();
     // A screen reader would announce an empty `th` as a heading.
-    if heading.0.is_empty() {
+    if heading.clone().into_string().is_empty() {
         return cell(&heading, &classes);
     }
     html! { th class=[attribute(&classes)] { (heading) } }
 }
 
-fn cell(content: &dyn Render, classes: &str) -> Markup {
-    html! { td class=[attribute(classes)] { (content.render()) } }
+fn cell(content: &dyn ToHtml, classes: &str) -> Html {
+    html! { td class=[attribute(classes)] { (content.to_html()) } }
 }
 
 fn attribute(classes: &str) -> Option<&str> {
@@ -86,6 +86,6 @@ mod tests {
             r#"<td class="spare"></td></tr>"#,
             "</tbody></table></div>",
         ];
-        assert_eq!(table.render().0, expected.concat());
+        assert_eq!(table.to_html().into_string(), expected.concat());
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use thalweg_operations::monitor::{MonitoredTopic, Rate};
 use thalweg_operations::values::{self, is_invisible};
 
@@ -11,7 +11,7 @@ pub(super) const UNKNOWN: &str = "–";
 
 /// A text that a client has chosen. Characters that are invisible, or that reorder their
 /// neighbours, are shown as escapes.
-pub(crate) fn name(text: &str) -> Markup {
+pub(crate) fn name(text: &str) -> Html {
     html! {
         @for piece in text.split_inclusive(is_invisible) {
             @match piece.chars().next_back().filter(|last| is_invisible(*last)) {
@@ -47,7 +47,7 @@ pub(crate) fn capitalised(text: &str) -> String {
 
 /// A message that the command line also prints. Its line breaks stay, its labels go, and parts
 /// between backticks are set as code.
-pub(crate) fn prose(text: &str) -> Markup {
+pub(crate) fn prose(text: &str) -> Html {
     html! {
         @for (number, line) in text.trim().lines().enumerate() {
             @if number > 0 { br; }
@@ -62,7 +62,7 @@ pub(crate) fn prose(text: &str) -> Markup {
     }
 }
 
-fn with_code(line: &str) -> Markup {
+fn with_code(line: &str) -> Html {
     if !line.matches('`').count().is_multiple_of(2) {
         return name(line);
     }
@@ -101,12 +101,12 @@ impl Sizes {
     }
 
     /// For a line of text.
-    pub(crate) fn phrase(self) -> Markup {
+    pub(crate) fn phrase(self) -> Html {
         html! { (values::size(self.on_disk)) @if self.is_tiered { " on disk, " (self.store()) } }
     }
 
     /// For a column of numbers. The store gets a line of its own, so that the column stays narrow.
-    pub(crate) fn cell(self) -> Markup {
+    pub(crate) fn cell(self) -> Html {
         html! { (values::size(self.on_disk)) @if self.is_tiered { small.below { (self.store()) } } }
     }
 
