@@ -18,19 +18,19 @@
 
 static volatile int64_t *board;
 
-__attribute__((constructor)) static void begin(void) {
+[[gnu::constructor]] static void begin() {
     const char *path = getenv("FAULT_BOARD");
     int file = path ? open(path, O_RDWR | O_CLOEXEC) : -1;
     if (file < 0)
         return;
-    void *found = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    void *found = mmap(nullptr, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
     if (found != MAP_FAILED)
         board = found;
     close(file);
 }
 
 /* Blocks like a disk that is slow, or no longer responds. */
-static void hold(void) {
+static void hold() {
     if (!board || !(board[4] || board[5]))
         return;
     __sync_fetch_and_add(&board[6], 1);
@@ -38,12 +38,12 @@ static void hold(void) {
         usleep(10 * 1000);
 }
 
-static int fails(void) {
+static bool fails() {
     if (!board || !board[0])
-        return 0;
+        return false;
     __sync_fetch_and_add(&board[1], 1);
     errno = EIO;
-    return 1;
+    return true;
 }
 
 int fdatasync(int file) {
