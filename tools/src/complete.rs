@@ -80,7 +80,7 @@ pub(crate) fn transactions() -> Vec<CompletionCandidate> {
 /// The names of all groups.
 pub(crate) fn groups() -> Vec<CompletionCandidate> {
     let names = ask(async |admin| {
-        let groups = admin.list_groups(&[]).await.map(|it| it.groups).unwrap_or_default();
+        let groups = admin.list_groups(&[]).await.map_or_default(|it| it.groups);
         groups.into_iter().map(|it| it.group).collect()
     });
     candidates(names)
@@ -90,7 +90,7 @@ pub(crate) fn groups() -> Vec<CompletionCandidate> {
 pub(crate) fn queues() -> Vec<CompletionCandidate> {
     candidates(ask(async |admin| {
         let listed = admin.list_groups_and_queues(&[]).await;
-        listed.map(|(_, queues)| queues.into_iter().collect()).unwrap_or_default()
+        listed.map_or_default(|(_, queues)| queues.into_iter().collect())
     }))
 }
 
@@ -104,7 +104,7 @@ pub(crate) fn subjects() -> Vec<CompletionCandidate> {
 /// The ids of all brokers.
 pub(crate) fn brokers() -> Vec<CompletionCandidate> {
     let ids = ask(async |admin| {
-        let brokers = admin.describe_cluster().await.map(|it| it.brokers).unwrap_or_default();
+        let brokers = admin.describe_cluster().await.map_or_default(|it| it.brokers);
         brokers.iter().map(|it| it.id.to_string()).collect()
     });
     candidates(ids)

@@ -9,7 +9,6 @@ use crate::cli::{self, Cli};
 use crate::{exit, similar_topic};
 
 /// Runs the command that the arguments of the process name.
-#[must_use]
 pub fn run() -> ExitCode {
     cli::answer_shell();
     let cli = match Cli::from_arguments() {

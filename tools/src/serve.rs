@@ -170,7 +170,7 @@ impl ServeArgs {
         } else {
             // The file may be what cannot be read.
             let sources = self.sources(self.config.as_deref()).or_else(|_| self.sources(None));
-            sources.map(|sources| sources.log()).unwrap_or_default()
+            sources.map_or_default(|sources| sources.log())
         };
         let format = log.format;
         let logs = logging::for_broker(&log)
@@ -226,7 +226,7 @@ impl ServeArgs {
             data_dirs,
             pid: std::process::id(),
             has_tls: config.tls.mode() != TlsMode::Off,
-            cluster: cluster.map(|image| membership(id, &image)).unwrap_or_default(),
+            cluster: cluster.map_or_default(|image| membership(id, &image)),
             join,
             clients: clients.unwrap_or_default(),
             security: security.unwrap_or_default(),
@@ -497,7 +497,7 @@ impl BrokerAnnouncement {
             );
             return;
         }
-        let registry = registry.map(|url| format!("\n  schemas  {url}")).unwrap_or_default();
+        let registry = registry.map_or_default(|url| format!("\n  schemas  {url}"));
         let folders: Vec<String> =
             self.data_dirs.iter().map(|dir| dir.display().to_string()).collect();
         console.note(&format!(

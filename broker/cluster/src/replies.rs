@@ -28,7 +28,7 @@ impl Replies {
         let known = self.image.broker(self.image.controller()).filter(|it| it.id != self.broker);
         ClusterReply::NotController {
             controller: known.map(|broker| broker.id),
-            endpoints: known.map(|broker| broker.endpoints.clone()).unwrap_or_default(),
+            endpoints: known.map_or_default(|broker| broker.endpoints.clone()),
         }
     }
 

@@ -443,7 +443,7 @@ impl Value for Option<BrokerId> {
     }
 
     fn format_value(&self) -> String {
-        self.map(|id| id.to_string()).unwrap_or_default()
+        self.map_or_default(|id| id.to_string())
     }
 }
 
@@ -453,7 +453,7 @@ impl Value for Option<u16> {
     }
 
     fn format_value(&self) -> String {
-        self.map(|number| number.to_string()).unwrap_or_default()
+        self.map_or_default(|number| number.to_string())
     }
 
     fn number(&self) -> Option<u64> {
@@ -467,7 +467,7 @@ impl Value for Option<ByteSize> {
     }
 
     fn format_value(&self) -> String {
-        self.as_ref().map(ByteSize::format_value).unwrap_or_default()
+        self.as_ref().map_or_default(ByteSize::format_value)
     }
 
     fn number(&self) -> Option<u64> {
@@ -501,7 +501,7 @@ impl Value for Option<ClusterId> {
     }
 
     fn format_value(&self) -> String {
-        self.map(|id| format!("\"{id}\"")).unwrap_or_default()
+        self.map_or_default(|id| format!("\"{id}\""))
     }
 }
 
@@ -512,7 +512,7 @@ impl Value for Option<PathBuf> {
     }
 
     fn format_value(&self) -> String {
-        self.as_ref().map(|path| format!("{:?}", path.display().to_string())).unwrap_or_default()
+        self.as_ref().map_or_default(|path| format!("{:?}", path.display().to_string()))
     }
 }
 
@@ -544,7 +544,7 @@ impl Value for Option<String> {
     }
 
     fn format_value(&self) -> String {
-        self.as_ref().map(|text| format!("{text:?}")).unwrap_or_default()
+        self.as_ref().map_or_default(|text| format!("{text:?}"))
     }
 }
 

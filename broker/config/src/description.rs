@@ -143,7 +143,7 @@ impl BrokerConfig {
             if key.section != section {
                 section = key.section;
                 let about = SECTIONS.iter().find(|(name, _)| *name == section);
-                let about = about.map(|(_, about)| *about).unwrap_or_default();
+                let about = about.map_or_default(|(_, about)| *about);
                 push(&mut text, &format!("\n[{section}]\n# {about}\n"));
             }
             let value_text = defaults.format_default(&key);

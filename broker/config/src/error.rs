@@ -132,5 +132,5 @@ pub enum TopicConfigError {
 }
 
 fn did_you_mean(nearest: Option<&str>) -> String {
-    nearest.map(|name| format!("; did you mean {name:?}?")).unwrap_or_default()
+    nearest.map_or_default(|name| format!("; did you mean {name:?}?"))
 }

@@ -39,7 +39,7 @@ impl WantedTopic {
 
 impl fmt::Display for WantedTopic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let factor = self.replication_factor.map(|it| it.to_string()).unwrap_or_default();
+        let factor = self.replication_factor.map_or_default(|it| it.to_string());
         let policy = self.cleanup_policy.as_deref().unwrap_or_default();
         let text = format!("{}:{}:{factor}:{policy}", self.name, self.partitions);
         f.write_str(text.trim_end_matches(':'))

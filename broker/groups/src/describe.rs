@@ -319,7 +319,7 @@ fn describe_member(id: &Name, member: &Member, context: &GroupContext<'_>) -> De
     let described = DescribedMember {
         member: id.to_string(),
         instance: member.instance().map(str::to_owned),
-        client: stored.map(|stored| stored.client.clone()).unwrap_or_default(),
+        client: stored.map_or_default(|stored| stored.client.clone()),
         epoch: member.current.epoch,
         session_timeout_ms: stored.map_or(0, |stored| stored.session_timeout_ms),
         heartbeat_age_ms: u64::try_from(age).unwrap_or(u64::MAX),

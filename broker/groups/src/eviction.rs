@@ -43,7 +43,7 @@ pub(crate) fn evict(
     let group = groups.table.get(&found.group);
     let now = group.and_then(|group| judge(groups, context, &found.group, group, user));
     if now.as_ref() == Some(&found) {
-        let offsets = group.map(|group| offsets_as_text(group, context)).unwrap_or_default();
+        let offsets = group.map_or_default(|group| offsets_as_text(group, context));
         offsets::delete_group(groups, context, &found.group)?;
         groups.notices.evicted.push((found, offsets));
     }

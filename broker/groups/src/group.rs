@@ -132,7 +132,7 @@ impl Group {
 
     /// Replaces the partitions that a member owns.
     pub(crate) fn set_owned(&mut self, id: &Name, owned: &Partitions, epoch: MemberEpoch) {
-        let before = self.members.get(id).map(Member::owned).unwrap_or_default();
+        let before = self.members.get(id).map_or_default(Member::owned);
         for topic_partition in before.minus(owned).iter() {
             if self.is_owner(id, topic_partition) {
                 self.owners.remove(&topic_partition);

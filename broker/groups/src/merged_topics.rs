@@ -106,7 +106,7 @@ fn describe(
 fn positions_in(group: &Group, topic: TopicId) -> Vec<StoredPosition> {
     let position = |partition: PartitionIndex, committed: &CommittedOffset| {
         let chain = group.saves.get(&TopicPartition::new(topic, partition));
-        let saves = chain.map(|chain| chain.saves().to_vec()).unwrap_or_default();
+        let saves = chain.map_or_default(|chain| chain.saves().to_vec());
         let offset = saves.last().map_or(committed.offset, |save| save.start).max(Offset::NONE);
         StoredPosition { partition, offset, metadata: committed.metadata.clone(), saves }
     };

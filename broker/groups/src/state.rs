@@ -419,7 +419,7 @@ impl Groups {
     /// them all.
     pub(crate) fn forget_saves(&mut self, name: &Name, topic_partition: TopicPartition) {
         let chain = self.table.get(name).and_then(|group| group.saves.get(&topic_partition));
-        for slot in chain.map(|chain| chain.slots().clone()).unwrap_or_default() {
+        for slot in chain.map_or_default(|chain| chain.slots().clone()) {
             self.write(ShardRecord::Save(Arc::clone(name), topic_partition, slot, None));
         }
     }

@@ -498,11 +498,8 @@ impl Queue {
     fn untrack(&mut self, topic_partition: TopicPartition, error: &ApiError) {
         self.close(topic_partition, Monotonic::ZERO);
         self.fail_fetches(topic_partition, error);
-        for (id, index) in self
-            .tracked
-            .remove(&topic_partition)
-            .map(|tracked| tracked.deferred)
-            .unwrap_or_default()
+        for (id, index) in
+            self.tracked.remove(&topic_partition).map_or_default(|tracked| tracked.deferred)
         {
             if let Some(pending) = self.requests.complete_part(id) {
                 pending.response.acknowledged[index] = Err(QueueError::Log(error.clone()));

@@ -156,8 +156,8 @@ struct Essence {
 
 impl Essence {
     fn of(content: &SchemaContent) -> Self {
-        let mut metadata = content.metadata.as_ref().map(essence).unwrap_or_default();
-        let rules = content.rules.as_ref().map(essence).unwrap_or_default();
+        let mut metadata = content.metadata.as_ref().map_or_default(essence);
+        let rules = content.rules.as_ref().map_or_default(essence);
         Self { number: take_number(&mut metadata), metadata, rules }
     }
 }

@@ -177,10 +177,9 @@ impl Greeting {
         let Peer { address, name } = &self.peer;
         let login_context =
             policy.is_active.then(|| policy.login_context(*address, name, &self.channel));
-        let (mechanisms, is_required) = login_context
-            .as_ref()
-            .map(|login_context| (login_context.mechanisms(), login_context.must_log_in()))
-            .unwrap_or_default();
+        let (mechanisms, is_required) = login_context.as_ref().map_or_default(|login_context| {
+            (login_context.mechanisms(), login_context.must_log_in())
+        });
         let response = self.response(identity, &listener.limits, &mechanisms, is_required);
         let codec = match self.handshake {
             Some(_) => ConnectionCodec::Native,

@@ -102,7 +102,7 @@ async fn replicate(cluster: &Cluster) {
         let record = thalweg_client::Record::to("events").partition(partition).value(&value);
         within(producer.send(record).await.unwrap()).await.unwrap();
     }
-    assert!(read_values(&client, "events", 2).await == [value.clone(), value]);
+    assert_eq!(read_values(&client, "events", 2).await, [value.clone(), value]);
 }
 
 /// A process at the address of the stopped broker 2 could pass its callers on to broker 1, and then

@@ -59,7 +59,7 @@ impl World {
 /// The files beside the segments of a log, and the checkpoints of its data folder.
 fn other_files(disk: &impl FileSystem, topic_partition: TopicPartition) -> Vec<PathBuf> {
     let mut paths =
-        folder(disk, topic_partition).map(|folder| disk.list(&folder).unwrap()).unwrap_or_default();
+        folder(disk, topic_partition).map_or_default(|folder| disk.list(&folder).unwrap());
     let segments = files(disk, topic_partition, "log");
     paths.retain(|path| !segments.contains(path));
     paths.extend(CHECKPOINTS.map(|name| Path::new("/data").join(name)));

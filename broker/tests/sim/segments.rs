@@ -21,7 +21,7 @@ pub fn files(
     extension: &str,
 ) -> Vec<PathBuf> {
     let mut files =
-        folder(disk, topic_partition).map(|folder| disk.list(&folder).unwrap()).unwrap_or_default();
+        folder(disk, topic_partition).map_or_default(|folder| disk.list(&folder).unwrap());
     files.retain(|path| path.extension().is_some_and(|it| it == extension));
     files.sort();
     files

@@ -374,7 +374,7 @@ impl World {
         let machine = &self.machines[index];
         machine.set_now(self.now);
         let replicas = machine.process.as_ref().and_then(|process| process.replicas.as_ref());
-        let compacted = replicas.map(Replicas::compact).unwrap_or_default();
+        let compacted = replicas.map_or_default(Replicas::compact);
         self.totals.note(Occurrence::Compaction, compacted.len() as u64);
         self.invariants.rewritten(index, &compacted);
         if let Some(transactions) = &mut self.transactions {
@@ -515,7 +515,7 @@ impl World {
             return Ok(());
         }
         let replicas = self.machines[index].process.as_ref().and_then(|it| it.replicas.as_ref());
-        let proposed = replicas.map(|it| it.proposals.take_lagging()).unwrap_or_default();
+        let proposed = replicas.map_or_default(|it| it.proposals.take_lagging());
         // A drained broker that is switched off may get new replicas if its drain is cancelled.
         let (gone, lagging): (Vec<_>, Vec<_>) = proposed
             .into_iter()

@@ -96,7 +96,7 @@ impl GroupDetails {
             Self {
                 queue: queue.map(|queue| queue.partitions.iter().map(QueuePartition::of).collect()),
                 hidden_topics: filtered.map_or(0, |filtered| filtered.hidden_topics),
-                former_topics: usage.map(|usage| usage.former_topics.clone()).unwrap_or_default(),
+                former_topics: usage.map_or_default(|usage| usage.former_topics.clone()),
                 unused_for: usage.and_then(|usage| usage.unused_ms).map(Duration::from_millis),
                 progress: usage.and_then(|usage| GroupProgress::of(usage)),
                 group,

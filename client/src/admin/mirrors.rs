@@ -285,7 +285,7 @@ impl Admin {
         let operation = "wait until all brokers know the promotion";
         let mut answers =
             self.router.ask_every_broker(operation, TargetBroker::Any, &request, lacks).await?;
-        Ok(answers.pop().map(|answer| answer.topics).unwrap_or_default())
+        Ok(answers.pop().map_or_default(|answer| answer.topics))
     }
 
     /// Waits until no leader takes its partition for a mirror. Returns the topics with a late

@@ -90,7 +90,7 @@ impl Session {
     }
 
     pub(super) fn stats(&self) -> ProducerStats {
-        self.producer.as_ref().map(Producer::stats).unwrap_or_default()
+        self.producer.as_ref().map_or_default(Producer::stats)
     }
 
     /// Finishes an abort, and returns the producer for the records of the next transaction.

@@ -21,7 +21,7 @@ pub(crate) fn title(schema: &str) -> Option<String> {
 pub(crate) fn properties(schema: &str) -> Vec<String> {
     let schema: Value = serde_json::from_str(schema).unwrap_or_default();
     let properties = schema.get("properties").and_then(Value::as_object);
-    properties.map(|properties| properties.keys().cloned().collect()).unwrap_or_default()
+    properties.map_or_default(|properties| properties.keys().cloned().collect())
 }
 
 /// Checks the syntax, and keeps the text, so that no number is rounded.

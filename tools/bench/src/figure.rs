@@ -59,7 +59,7 @@ pub(super) fn show_figures<'a>(
 ) -> io::Result<()> {
     let mut table = Table::new(&["measured", "#value", "unit"]);
     for figure in figures {
-        let aim = figure.aim.map(|aim| format!(" (aim: {aim})")).unwrap_or_default();
+        let aim = figure.aim.map_or_default(|aim| format!(" (aim: {aim})"));
         table.row([figure.what.clone(), figure.formatted(), figure.unit.to_owned() + &aim]);
     }
     console.table(&table)?;

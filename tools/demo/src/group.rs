@@ -145,7 +145,7 @@ impl Members {
 
     /// Kills the owner of the first partition.
     async fn kill(&mut self, group: &DescribedGroup) -> Result<Member, Failure> {
-        let owner = partitions(group).next().map(|it| it.owner.clone()).unwrap_or_default();
+        let owner = partitions(group).next().map_or_default(|it| it.owner.clone());
         let index = self.members.iter().position(|member| member.id == owner).unwrap_or_default();
         if self.members.is_empty() {
             return Err(Failure::failed("the group has no members"));

@@ -49,7 +49,7 @@ pub(super) fn networks(seen: &[ConsumedEvent], events: &[Earthquake]) -> Table {
             name.to_owned(),
             network.partition.to_string(),
             network.events.to_string(),
-            network.strongest.map(strongest).unwrap_or_default(),
+            network.strongest.map_or_default(strongest),
             format!("{} – {}", network.first, network.last),
         ]);
     }

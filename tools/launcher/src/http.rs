@@ -21,8 +21,7 @@ pub async fn get_over(
     path: &str,
     authorization: Option<&str>,
 ) -> io::Result<(u16, String)> {
-    let login =
-        authorization.map(|value| format!("Authorization: {value}\r\n")).unwrap_or_default();
+    let login = authorization.map_or_default(|value| format!("Authorization: {value}\r\n"));
     // With version 1.0, the body is never chunked and ends with the connection.
     let request = format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n{login}\r\n");
     stream.write_all(request.as_bytes()).await?;

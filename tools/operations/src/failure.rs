@@ -128,7 +128,7 @@ impl Failure {
 
     /// The codes of the verdict that has refused the operation.
     pub fn codes(&self) -> BTreeSet<&'static str> {
-        self.details().map(|details| details.codes.clone()).unwrap_or_default()
+        self.details().map_or_default(|details| details.codes.clone())
     }
 
     /// Changes the cause of an operation that has failed, and keeps the hints.

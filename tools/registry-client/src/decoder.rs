@@ -217,7 +217,7 @@ impl Decoder {
         let Some(shared) = &self.shared else { return Vec::new() };
         let schema = shared.schema(&self.named(RecordPart::Value, value.schema)).await;
         let type_name = value.annotations.type_name.as_deref();
-        schema.map(|schema| schema.declared_fields(type_name)).unwrap_or_default()
+        schema.map_or_default(|schema| schema.declared_fields(type_name))
     }
 
     /// Decodes a key, without decoding the value of its record.

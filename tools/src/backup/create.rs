@@ -145,7 +145,7 @@ impl CreateArgs {
         });
         let mut summary = BackupSummary::of(&manifest, access.as_ref());
         summary.codes = &codes | &progress.codes();
-        summary.codes.extend(outcome.as_ref().err().map(Failure::codes).unwrap_or_default());
+        summary.codes.extend(outcome.as_ref().err().map_or_default(Failure::codes));
         self.commit(&run, former, &mut manifest, &mut summary, console)?;
         summary.copied_bytes = Some(progress.bytes());
         summary.print(&format!("copied {} to {folder}", size(progress.bytes())), console)?;
@@ -190,7 +190,7 @@ impl CreateArgs {
         let await_commits = || runtime.block_on(coordinators.await_markers());
         // Until its marker is written, a commit is missing from the offsets of its group.
         let mut unfinished_commits = await_commits()?;
-        let former_topics = former.map(|former| former.topics.as_slice()).unwrap_or_default();
+        let former_topics = former.map_or_default(|former| former.topics.as_slice());
         let mut inventory =
             runtime.block_on(Inventory::take(admin, &self.topics, former_topics))?;
         runtime.block_on(inventory.add_schemas(admin))?;
@@ -199,7 +199,7 @@ impl CreateArgs {
         // now.
         unfinished_commits.extend(await_commits()?);
 
-        let former_groups = former.map(|former| former.groups.as_slice()).unwrap_or_default();
+        let former_groups = former.map_or_default(|former| former.groups.as_slice());
         // A user who may copy the users sees everything, and a named topic is never left out.
         let may_miss_topics = self.without_users && self.topics.is_empty();
         let hidden_topics =

@@ -125,7 +125,7 @@ fn trim(
     former: Option<&Manifest>,
     entries: &[CopiedFile],
 ) -> Result<(), Failure> {
-    let mut used = former.map(used_by).unwrap_or_default();
+    let mut used = former.map_or_default(used_by);
     used.extend(entries.iter().map(CopiedFile::file));
     folder.medium().trim(&used, entries.iter().map(CopiedFile::line).collect())
 }

@@ -110,7 +110,7 @@ fn is_url(text: &str) -> bool {
 
 fn refused(error: &OpenError) -> Failure {
     let spelled = |option: &str| format!("--store-{}", option.replace('_', "-"));
-    let switch = error.switch.map(|name| format!(" with {}", spelled(name))).unwrap_or_default();
+    let switch = error.switch.map_or_default(|name| format!(" with {}", spelled(name)));
     Failure::usage(match error.option {
         "url" => format!("the URL of the backup: {error}"),
         option => format!("{}: {error}{switch}", spelled(option)),

@@ -246,10 +246,10 @@ impl StoredManifest {
             let cause = "is damaged, or was edited: its checksum does not match";
             return Err(Failure::failed(cause).with_hint(REPLACE_HINT));
         }
-        let earlier = earlier.map(|earlier| earlier.states).unwrap_or_default();
+        let earlier = earlier.map_or_default(|earlier| earlier.states);
         // Without the times, updates only keep more earlier states. So damage stops no restore.
         let copy_times = copy_times.filter(|times| checksum(&times.partitions) == times.crc32c);
-        let copy_times = copy_times.map(|times| times.partitions).unwrap_or_default();
+        let copy_times = copy_times.map_or_default(|times| times.partitions);
         let backup = backup.map(|backup| Manifest { earlier, copy_times, ..backup });
         let states = backup.iter().flat_map(Manifest::states);
         if let Some(PartitionRef { topic, topic_partition, .. }) =

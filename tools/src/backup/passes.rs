@@ -118,7 +118,7 @@ impl Passes<'_> {
         inventory.set_offsets(shards.offsets.iter().filter(|it| cut.has(it.producer, it.number)));
         for (topic_partition, copy) in &mut copies.partitions {
             let scan = copies.scans.get(topic_partition);
-            copy.later_commits = scan.map(|scan| cut.later_commits(scan)).unwrap_or_default();
+            copy.later_commits = scan.map_or_default(|scan| cut.later_commits(scan));
         }
         Ok(problem_of_cut(inventory, &earlier, copies, &shards))
     }

@@ -116,8 +116,7 @@ impl ElectArgs {
             Failure::failed(format!("no broker that answers has a copy of {topic}:{number}"))
         })?;
         if !self.yes {
-            let known =
-                chosen.loss().map(|loss| format!(" With this choice, {loss}.")).unwrap_or_default();
+            let known = chosen.loss().map_or_default(|loss| format!(" With this choice, {loss}."));
             let consequence = format!(
                 "Acknowledged records of {topic}:{number} that broker {} lacks are lost, for good.{known}",
                 chosen.broker

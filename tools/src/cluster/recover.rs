@@ -215,7 +215,7 @@ fn losses(found: &CopiedMetadata) -> String {
 
 fn head(found: &CopiedMetadata) -> String {
     let CopiedMetadata { cluster, broker, controller, .. } = found;
-    let time = found.last_time.map(|at| format!(" ({})", timestamp::print(at))).unwrap_or_default();
+    let time = found.last_time.map_or_default(|at| format!(" ({})", timestamp::print(at)));
     let entry = grouped(found.last_entry);
     let topics = grouped(found.topics);
     let partitions = grouped(found.partitions);

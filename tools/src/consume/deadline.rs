@@ -76,7 +76,7 @@ impl Deadline {
     }
 
     fn report(&self) -> Failure {
-        let cause = blocker(&self.client).map(|cause| format!(": {cause}")).unwrap_or_default();
+        let cause = blocker(&self.client).map_or_default(|cause| format!(": {cause}"));
         note(&format!(
             "error: the --deadline of {} has passed{cause}",
             values::time(self.time_max)

@@ -189,7 +189,7 @@ impl FindArgs {
         let client = self.connect.client()?;
         let request = self.request(self.registry.decoder(&client)?, console);
         let encoding = self.encoding(console);
-        let parts = |raw| self.format.as_ref().map(|format| format.parts(raw)).unwrap_or_default();
+        let parts = |raw| self.format.as_ref().map_or_default(|format| format.parts(raw));
         let mut decoder = self.registry.for_printing(&request.decoder, parts, encoding, console);
         let printer =
             self.format.clone().map(|format| Printer::new(format, &self.csv, encoding, console));

@@ -56,6 +56,6 @@ fn appended(command: Command, parent: &str) -> Command {
     if examples.is_empty() {
         return command;
     }
-    let notes = command.get_after_help().map(|notes| format!("{notes}\n\n")).unwrap_or_default();
+    let notes = command.get_after_help().map_or_default(|notes| format!("{notes}\n\n"));
     command.after_help(format!("{notes}Examples:\n  {}", examples.join("\n  ")))
 }

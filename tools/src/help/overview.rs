@@ -37,7 +37,7 @@ pub(super) fn with_headings(top: Command) -> Command {
         if let Some(heading) = heading_above(name) {
             _ = writeln!(template, "\n{header}{heading}:{header:#}");
         }
-        let summary = command.get_about().map(ToString::to_string).unwrap_or_default();
+        let summary = command.get_about().map_or_default(ToString::to_string);
         _ = writeln!(template, "  {literal}{name:width$}{literal:#}  {summary}");
     }
     _ = write!(template, "\n{header}Options:{header:#}\n{{options}}\n\n");

@@ -21,7 +21,7 @@ pub(super) fn installed(top: Command, path: &[String]) -> Command {
     let mut built = top.clone();
     built.build();
     let command = path.iter().try_fold(&built, |parent, name| parent.find_subcommand(name));
-    let help = command.map(|command| text(command, &path.join(" "))).unwrap_or_default();
+    let help = command.map_or_default(|command| text(command, &path.join(" ")));
     overridden(top, path, help)
 }
 
@@ -68,8 +68,8 @@ fn text(command: &Command, path: &str) -> String {
 /// The name and the summary of an argument or an option.
 fn row(argument: &Arg) -> [String; 2] {
     let short = argument.get_long().and(argument.get_short());
-    let short = short.map(|letter| format!("-{letter}, ")).unwrap_or_default();
-    let help = argument.get_help().map(ToString::to_string).unwrap_or_default();
+    let short = short.map_or_default(|letter| format!("-{letter}, "));
+    let help = argument.get_help().map_or_default(ToString::to_string);
     let mut parts = vec![first_clause(&help).to_owned()];
     if argument.get_action().takes_values() {
         let values = argument.get_possible_values();
@@ -105,14 +105,14 @@ impl ShortPage<'_> {
         let examples = examples::of(self.command, path).into_iter();
         self.lines.extend(examples.map(|example| format!("  {example}")));
         self.lines.push(String::new());
-        self.paragraph(&self.command.get_about().map(ToString::to_string).unwrap_or_default());
+        self.paragraph(&self.command.get_about().map_or_default(ToString::to_string));
         self.paragraph(&self.command.clone().render_usage().to_string());
     }
 
     fn list_subcommands(&mut self, is_top: bool) {
         let is_shown = |command: &&Command| !command.is_hide_set() && command.get_name() != "help";
         let row = |command: &Command| {
-            let summary = command.get_about().map(ToString::to_string).unwrap_or_default();
+            let summary = command.get_about().map_or_default(ToString::to_string);
             [command.get_name().to_owned(), first_clause(&summary).to_owned()]
         };
         let shown: Vec<_> = self.command.get_subcommands().filter(is_shown).collect();
@@ -124,7 +124,7 @@ impl ShortPage<'_> {
             if let Some(heading) = heading_above(command.get_name()) {
                 self.heading(heading);
             }
-            let summary = command.get_about().map(ToString::to_string).unwrap_or_default();
+            let summary = command.get_about().map_or_default(ToString::to_string);
             self.row(command.get_name(), width, &summary);
         }
     }

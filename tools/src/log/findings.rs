@@ -63,8 +63,7 @@ impl FileFinding {
 
     /// Formats the finding for people.
     pub(super) fn text(&self) -> String {
-        let bytes =
-            self.bytes.map(|(from, to)| format!(" bytes {from} to {to}")).unwrap_or_default();
+        let bytes = self.bytes.map_or_default(|(from, to)| format!(" bytes {from} to {to}"));
         let offsets = match self.offsets {
             Some((from, to)) if from < to => format!(" offsets {from} to {}", to - 1),
             _ => String::new(),

@@ -351,9 +351,8 @@ impl DumpItem {
             }
             Self::Producer(producer) => producer.text(),
             Self::Checkpoint { partition, segment, value } => {
-                let segment = segment
-                    .map(|base| format!(" segment {}", Offset::new(base)))
-                    .unwrap_or_default();
+                let segment =
+                    segment.map_or_default(|base| format!(" segment {}", Offset::new(base)));
                 format!("  {partition}{segment}: {value}")
             }
             Self::Metadata { position, index, term, records } => {

@@ -43,7 +43,7 @@ fn shown_subcommands(parent: &Command) -> impl Iterator<Item = &Command> {
 fn overview(name: &str, parent: &Command) -> String {
     let rows = shown_subcommands(parent).map(|command| {
         let link = format!("[`{1}`](#{0}-{1})", name.replace(' ', "-"), command.get_name());
-        [link, command.get_about().map(ToString::to_string).unwrap_or_default()]
+        [link, command.get_about().map_or_default(ToString::to_string)]
     });
     table(["command", "purpose"], rows)
 }
@@ -63,7 +63,7 @@ fn spellings(arg: &Arg) -> String {
 }
 
 fn meaning(arg: &Arg) -> String {
-    let help = arg.get_long_help().or(arg.get_help()).map(ToString::to_string).unwrap_or_default();
+    let help = arg.get_long_help().or(arg.get_help()).map_or_default(ToString::to_string);
     let mut parts: Vec<_> = help.split("\n\n").map(sentence).collect();
     let mut values = arg.get_possible_values();
     values.retain(|value| !value.is_hide_set());

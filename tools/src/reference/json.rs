@@ -11,7 +11,7 @@ use super::outputs::{self, DocumentedOutput};
 use super::page::{ReferencePage, codes, sentence, table};
 
 fn list(value: &Value) -> &[Value] {
-    value.as_array().map(Vec::as_slice).unwrap_or_default()
+    value.as_array().map_or_default(Vec::as_slice)
 }
 
 fn alternatives(schema: &Value) -> impl Iterator<Item = &Value> {

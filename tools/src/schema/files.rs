@@ -109,7 +109,7 @@ impl SchemaFiles {
     fn find(&self, import: &str) -> Option<PathBuf> {
         let is_inside =
             Path::new(import).components().all(|part| matches!(part, Component::Normal(_)));
-        let defaults = [self.file.parent().map(Path::to_owned).unwrap_or_default(), PathBuf::new()];
+        let defaults = [self.file.parent().map_or_default(Path::to_owned), PathBuf::new()];
         let folders = if self.import_paths.is_empty() { &defaults[..] } else { &self.import_paths };
         folders.iter().map(|folder| folder.join(import)).find(|path| is_inside && path.is_file())
     }

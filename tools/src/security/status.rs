@@ -211,7 +211,7 @@ fn listener_table(statuses: &[&SecurityStatus]) -> Table {
         Table::new(&["#broker", "?listener", "address", "TLS", "certificate until", "~logins"]);
     for status in statuses {
         for listener in &status.listeners {
-            let until = listener.certificate_expires.map(timestamp::print).unwrap_or_default();
+            let until = listener.certificate_expires.map_or_default(timestamp::print);
             let day = until.split(['T', ' ']).next().unwrap_or_default();
             let cells: [&str; 6] = [
                 &status.broker.to_string(),

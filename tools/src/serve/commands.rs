@@ -18,8 +18,8 @@ pub(super) fn options(config: &BrokerConfig, api: &HttpApi) -> CommandOptions {
     let mut listeners = config.listeners.iter().zip(api.advertised());
     let native = listeners.rfind(|(listener, _)| listener.protocol != Protocol::Kafka);
     CommandOptions {
-        broker: native.map(|(_, address)| address.to_string()).unwrap_or_default(),
-        security: native.map(|(listener, _)| tls(config, listener).words()).unwrap_or_default(),
+        broker: native.map_or_default(|(_, address)| address.to_string()),
+        security: native.map_or_default(|(listener, _)| tls(config, listener).words()),
         registry: RegistryArgs::of(config).words(),
     }
 }

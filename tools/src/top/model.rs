@@ -202,7 +202,7 @@ impl Model {
             PageRoute::Topics => self.go(PageRoute::Topic(name), PARTITION_RATE),
             PageRoute::Groups => self.open_group(name),
             PageRoute::Slowest => {
-                let group = cells.into_iter().next().map(|cell| cell.text).unwrap_or_default();
+                let group = cells.into_iter().next().map_or_default(|cell| cell.text);
                 self.open_group(group);
             }
             PageRoute::Brokers

@@ -335,7 +335,7 @@ pub(super) fn members(group: &MonitoredGroup) -> Page {
 
 /// The unfinished records of a queue by their states, and the findings.
 fn note(partition: &Followed) -> String {
-    let records = partition.queue.map(|it| it.to_string()).unwrap_or_default();
+    let records = partition.queue.map_or_default(|it| it.to_string());
     let mut notes = vec![records, partition.note()];
     notes.retain(|note| !note.is_empty());
     notes.join("; ")

@@ -148,7 +148,7 @@ impl DeleteRecordsArgs {
     }
 
     fn confirm(&self, records: RecordCount, console: &Console) -> Result<(), Failure> {
-        let partition = self.partition.map(|it| format!("partition {it} of ")).unwrap_or_default();
+        let partition = self.partition.map_or_default(|it| format!("partition {it} of "));
         let place = format!("{partition}topic {}", self.name);
         if self.before.0 == StartAt::Latest {
             confirm(console, &format!("everything in {place}: {records}"), "topic", &self.name)

@@ -113,7 +113,7 @@ impl DamagedCluster {
         }
         let admin = self.client().admin();
         until_async("all brokers vote", async || {
-            let voters = admin.voters().await.map(|found| found.voters).unwrap_or_default();
+            let voters = admin.voters().await.map_or_default(|found| found.voters);
             voters.iter().filter(|it| it.role != "learner" && it.state == "online").count() == count
         })
         .await;

@@ -151,7 +151,7 @@ impl Authenticator {
             self.metrics.login(login, LoginOutcome::Failed);
         }
         self.audit.record(&AuditEvent {
-            principal: &principal.map(Principal::to_string).unwrap_or_default(),
+            principal: &principal.map_or_default(Principal::to_string),
             request: login.map_or("", LoginMethod::name),
             detail: cause,
             ..login_context.event(AuditOutcome::LoginFailed)

@@ -173,7 +173,7 @@ impl ConsoleClient {
 
 impl Refusal {
     fn explain(self) -> ProviderError {
-        let detail = self.error_description.map(|text| format!(" ({text})")).unwrap_or_default();
+        let detail = self.error_description.map_or_default(|text| format!(" ({text})"));
         let cause = format!("{}{detail}", self.error);
         match self.error.as_str() {
             "invalid_client" | "unauthorized_client" => ProviderError::Refused(format!(

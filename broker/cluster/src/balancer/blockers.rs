@@ -147,7 +147,7 @@ fn cause(image: &Image, marks: FullnessMarks, reason: MoveReason, blocker: MoveB
 fn cause_of_full_disk(image: &Image, broker: BrokerId, cause: FullDiskCause) -> String {
     let racks = image.racks();
     let rack = racks.of(broker).filter(|_| racks.losable().next().is_some());
-    let in_rack = rack.map(|rack| format!(" in rack {}", rack.escape_debug())).unwrap_or_default();
+    let in_rack = rack.map_or_default(|rack| format!(" in rack {}", rack.escape_debug()));
     let remedy = format!("free space, add a disk, or add a broker{in_rack}");
     let percent = DiskUsage::FILLED_PERCENT;
     match cause {

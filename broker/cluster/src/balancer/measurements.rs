@@ -100,7 +100,7 @@ impl Measurements {
 
     /// The fullness of all disks of the broker together, as it has reported them.
     pub(super) fn fullness(&self, broker: BrokerId) -> Fullness {
-        self.of(broker).map(|report| Fullness::of_disks(&report.disks)).unwrap_or_default()
+        self.of(broker).map_or_default(|report| Fullness::of_disks(&report.disks))
     }
 
     /// The room that the limits leave beside the listed replicas of one of the broker's disks.

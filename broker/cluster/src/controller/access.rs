@@ -200,7 +200,7 @@ fn records_of(
         access.user(user).ok_or_else(|| Refusal::UnknownUser { user: user.to_owned() })
     };
     let other_hashes = |user: &str, hash: ScramHash| -> Vec<ScramCredential> {
-        let all = access.user(user).map(User::credentials).unwrap_or_default();
+        let all = access.user(user).map_or_default(User::credentials);
         all.iter().filter(|credential| credential.hash != hash).cloned().collect()
     };
     let record = match edit {

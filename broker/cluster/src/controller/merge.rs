@@ -61,7 +61,7 @@ pub(crate) fn change_merge(
         }
         (MergeChange::Release { hold }, Some(merge)) if merge.hold == Some(hold) => {
             let released = TopicMerge { hold: None, ..merge };
-            Ok(topic.map(|topic| mark(topic, released)).unwrap_or_default())
+            Ok(topic.map_or_default(|topic| mark(topic, released)))
         }
         (MergeChange::Release { .. }, _) => Ok(Vec::new()),
         (MergeChange::Finish { hold }, Some(merge)) if merge.hold == Some(hold) => {

@@ -40,7 +40,7 @@ impl GroupConfigs {
         let count = &mut self.count;
         self.by_group.update(group.into(), |old| {
             *count -= usize::from(old.is_some());
-            let mut configs = old.map(Arc::unwrap_or_clone).unwrap_or_default();
+            let mut configs = old.map_or_default(Arc::unwrap_or_clone);
             for (key, value) in changes {
                 match value {
                     Some(value) => configs.insert(key.clone(), value.clone()),

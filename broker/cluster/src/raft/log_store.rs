@@ -105,7 +105,7 @@ impl RaftLog {
 
     pub(super) fn last(&self) -> LastEntry {
         let last = |id: LogId| LastEntry { term: term(&id), index: metadata_index(id.index) };
-        self.writer.read(LogContent::last).map(last).unwrap_or_default()
+        self.writer.read(LogContent::last).map_or_default(last)
     }
 
     /// Treats a full disk as an error from now on. Call this before stopping Raft, which otherwise

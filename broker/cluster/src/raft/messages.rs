@@ -181,7 +181,7 @@ impl From<Option<LogId>> for LogPosition {
     fn from(id: Option<LogId>) -> Self {
         let position =
             |id: LogId| Self { index: types::metadata_index(id.index), term: types::term(&id) };
-        id.map(position).unwrap_or_default()
+        id.map_or_default(position)
     }
 }
 
@@ -366,7 +366,7 @@ impl From<SnapshotMeta<VoterId, EmptyNode>> for SnapshotEnd {
         let membership = meta.last_membership.membership();
         Self {
             last: meta.last_log_id.into(),
-            voters: voters.map(|id| types::voters(id, membership)).unwrap_or_default(),
+            voters: voters.map_or_default(|id| types::voters(id, membership)),
             id: meta.snapshot_id,
         }
     }

@@ -154,7 +154,7 @@ impl RaftNode {
     /// committed yet.
     pub(super) fn voters(&self) -> Voters {
         let named = Arc::clone(&self.raft.metrics().borrow().membership_config);
-        named.log_id().map(|by| voters(&by, named.membership())).unwrap_or_default()
+        named.log_id().map_or_default(|by| voters(&by, named.membership()))
     }
 
     /// The voters without this one.

@@ -328,7 +328,7 @@ impl Quorum {
     pub fn leader_silence(&self) -> Duration {
         let silence =
             |node: Arc<RaftNode>| node.state.leadership().leader_silence(node.state.now());
-        self.node().map(silence).unwrap_or_default()
+        self.node().map_or_default(silence)
     }
 
     /// Notes that the controller has ended or resigned, so that an election need not wait.

@@ -36,9 +36,9 @@ impl Group {
             let age = context.now.since(heartbeat).as_millis();
             // Before its first generation, a member has no chosen protocol.
             let chosen = stored.protocol(protocol).or_else(|| stored.protocols.first());
-            let subscription = chosen.map(|chosen| chosen.subscription.clone()).unwrap_or_default();
+            let subscription = chosen.map_or_default(|chosen| chosen.subscription.clone());
             let assigned = member.and_then(|member| member.assigned(self.epoch()));
-            let owned = member.map(|member| self.owned(member, context.topics)).unwrap_or_default();
+            let owned = member.map_or_default(|member| self.owned(member, context.topics));
             let owned = by_topic(&owned, context.topics);
             let topics = self.is_consumer().then(|| subscribed_topics(&subscription)).flatten();
             DescribedMember {
@@ -56,7 +56,7 @@ impl Group {
                 owned,
                 classic: Some(ClassicBytes {
                     subscription,
-                    assignment: assigned.map(|a| a.assignment.clone()).unwrap_or_default(),
+                    assignment: assigned.map_or_default(|a| a.assignment.clone()),
                 }),
             }
         };

@@ -247,11 +247,7 @@ fn open(
             .offsets
             .get(&topic_partition)
             .map_or(LeaderEpoch::UNCHECKED, |it| own_epoch(it.leader_epoch)),
-        saves: group
-            .saves
-            .get(&topic_partition)
-            .map(|chain| chain.saves().to_vec())
-            .unwrap_or_default(),
+        saves: group.saves.get(&topic_partition).map_or_default(|chain| chain.saves().to_vec()),
     })
 }
 
@@ -360,11 +356,7 @@ pub(crate) fn export(
         |(topic_partition, committed): (&TopicPartition, &CommittedOffset)| ExportedSaves {
             topic_partition: *topic_partition,
             start: group.newest_save(*topic_partition).map_or(committed.offset, |save| save.start),
-            saves: group
-                .saves
-                .get(topic_partition)
-                .map(|chain| chain.saves().to_vec())
-                .unwrap_or_default(),
+            saves: group.saves.get(topic_partition).map_or_default(|chain| chain.saves().to_vec()),
             is_outdated: group.is_outdated(*topic_partition, context.topics),
         };
     let mut exported: Vec<_> = begun.map(export).collect();

@@ -59,9 +59,7 @@ impl Queue {
         unscanned: u64,
         context: &QueueContext<'_>,
     ) {
-        for (id, index) in
-            self.tracked.remove(&topic_partition).map(|it| it.deferred).unwrap_or_default()
-        {
+        for (id, index) in self.tracked.remove(&topic_partition).map_or_default(|it| it.deferred) {
             let Some(pending) = self.requests.complete_part(id) else { continue };
             pending.response.acknowledged[index] = if matches!(
                 pending.acknowledgements[index].1,

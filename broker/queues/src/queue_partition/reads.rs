@@ -177,7 +177,7 @@ impl QueuePartition {
         };
         let probe = self.needs.record.filter(is_readable);
         let load = for_letter.into_iter().chain(for_fetch.into_iter().flatten()).find(is_readable);
-        let scan = Some(self.backlog.end()).filter(|_| demand.scans && self.ahead.is_empty());
+        let scan = (demand.scans && self.ahead.is_empty()).then(|| self.backlog.end());
         let rescan = self.next_cursor().or_else(|| self.next_short_list(demand, limits));
         let rescan = rescan.filter(|(_, from)| may_rescan && is_readable(from));
         let (purpose, from) = match (probe, load, scan.filter(is_readable), rescan) {

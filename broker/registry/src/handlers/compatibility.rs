@@ -118,8 +118,7 @@ fn reservation_problems(
     previous: Option<&Version>,
 ) -> Vec<String> {
     let reserved = reserved_names(content);
-    let before =
-        previous.map(|version| reserved_names(&version.schema.content)).unwrap_or_default();
+    let before = previous.map_or_default(|version| reserved_names(&version.schema.content));
     let freed = before.difference(&reserved);
     let freed = freed.map(|name| format!("the property {RESERVED} no longer has {}", quoted(name)));
     let used = definition.field_names().into_iter().filter(|it| reserved.contains(it.as_str()));

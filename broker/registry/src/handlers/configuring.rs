@@ -191,7 +191,7 @@ fn set_mode(request: &Request<'_>) -> Result<HandlerDecision, Error> {
     let name = match body.remove("mode") {
         Some(Value::Null) => return Ok(reset_mode(request, false, Response::raw("{}"))),
         Some(Value::String(name)) => name,
-        other => other.map(|value| value.to_string()).unwrap_or_default(),
+        other => other.map_or_default(|value| value.to_string()),
     };
     let mode: Mode = named(&name).ok_or_else(|| {
         let name = quoted(&name);

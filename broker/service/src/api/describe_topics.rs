@@ -61,7 +61,7 @@ fn answer(services: &Services, view: &View, request: &Request) -> Result<Respons
     let topics = by_name(view, request.names.as_deref());
     let defaults = services.defaults();
     let configs = |topic: &Topic| TopicSettings::sources(topic, &defaults).describe();
-    let typical = topics.iter().flatten().next().map(|it| configs(it)).unwrap_or_default();
+    let typical = topics.iter().flatten().next().map_or_default(|it| configs(it));
     let setting_bytes =
         typical.iter().map(|setting| SETTING_BYTES + setting.key.len() + setting.value.len()).sum();
     let doc_bytes: usize = typical.iter().map(|it| it.doc.len()).sum();

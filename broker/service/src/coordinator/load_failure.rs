@@ -37,7 +37,7 @@ impl LoadFailure {
     /// Reports a failure, and logs it unless it is the same as before. `way_out` says what else an
     /// operator can do.
     pub(super) fn report(&self, error: &dyn Display, way_out: Option<&str>) {
-        let way_out = way_out.map(|text| format!("; {text}")).unwrap_or_default();
+        let way_out = way_out.map_or_default(|text| format!("; {text}"));
         let new = format!("{error}{way_out}");
         if self.reason.borrow().as_ref() == Some(&new) {
             return;

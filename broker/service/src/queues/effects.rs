@@ -203,8 +203,7 @@ impl Executor {
         let entry = entry
             .filter(|it| it.leader != BrokerId::NONE)
             .ok_or_else(|| invalid("has no leader"))?;
-        let topic =
-            image.topic(source.topic).map(|it| it.public_name().to_string()).unwrap_or_default();
+        let topic = image.topic(source.topic).map_or_default(|it| it.public_name().to_string());
         let call = ShardCall::AppendLetters {
             target: TopicPartition::new(target.id, entry.index),
             letters: Letters { group, topic, partition: source.partition, letters },

@@ -33,7 +33,7 @@ pub(super) fn show_figures(
             leaderless += u64::from(partition.leader == BrokerId::NONE);
             if partition.leader == table.me() {
                 let led = table.get(TopicPartition::new(topic.id, partition.index));
-                let followers = led.map(|led| led.followers(now)).unwrap_or_default();
+                let followers = led.map_or_default(|led| led.followers(now));
                 let in_sync = count_in_sync(&partition.isr, &followers);
                 let lags = |follower: &FollowerStatus| {
                     follower.is_lagging && !partition.is_added(follower.broker)

@@ -299,7 +299,7 @@ impl FetchSession {
     fn topics(&self) -> Vec<FetchTopic> {
         let groups = self.active.chunk_by(|one, next| one.topic == next.topic);
         let topic = |group: &[Position]| FetchTopic {
-            topic: group.first().map(|first| first.topic.name.clone()).unwrap_or_default(),
+            topic: group.first().map_or_default(|first| first.topic.name.clone()),
             topic_id: group.first().map_or(TopicId::NONE, |first| first.topic.id),
             partitions: group.iter().map(|position| position.wanted.to_message()).collect(),
         };

@@ -58,7 +58,7 @@ fn received(received: Received) -> Reply<native::ReceiveResponse> {
         let (delivery, error) = split(result);
         let generation = delivery.as_ref().and_then(|delivery| Some(delivery.generation?.0));
         let (records, acquired) =
-            delivery.map(|delivery| (delivery.records, delivery.acquired)).unwrap_or_default();
+            delivery.map_or_default(|delivery| (delivery.records, delivery.acquired));
         ReceivedPartition {
             topic: topic_partition.topic,
             partition: topic_partition.partition,

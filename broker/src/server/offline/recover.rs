@@ -198,7 +198,7 @@ impl StoppedBroker {
         let others = image.brokers().filter(|it| it.id != self.broker);
         let address = |broker: &Arc<thalweg_cluster::Broker>| {
             let endpoint = broker.endpoints.first();
-            (broker.id, endpoint.map(|at| format!("{}:{}", at.host, at.port)).unwrap_or_default())
+            (broker.id, endpoint.map_or_default(|at| format!("{}:{}", at.host, at.port)))
         };
         CopiedMetadata {
             cluster: image.cluster(),

@@ -237,7 +237,7 @@ impl PeerLinks {
             self.controller.close(&connection);
             // The other broker's metadata may have outdated addresses.
             let mut referral: Vec<Candidate> = of(controller, &endpoints).collect();
-            let mut known = controller.map(|controller| self.known(controller)).unwrap_or_default();
+            let mut known = controller.map_or_default(|controller| self.known(controller));
             known.retain(|candidate| !referral.contains(candidate));
             referral.append(&mut known);
             *self.referral.locked() = referral;
@@ -292,7 +292,7 @@ pub(super) fn decode_reply(
 
 /// The error if the controller cannot be found.
 fn unreachable(controller: Option<BrokerId>, reason: String) -> PeerError {
-    let id = controller.map(|controller| format!(", broker {controller}")).unwrap_or_default();
+    let id = controller.map_or_default(|controller| format!(", broker {controller}"));
     PeerError::Unreachable { peer: format!("the controller{id}"), reason }
 }
 

@@ -135,7 +135,7 @@ impl BrokerParts {
         let broker = self.membership.broker;
         let directories = move || {
             let image = metadata.image();
-            image.broker(broker).map(|known| vitals.failing_directories(known)).unwrap_or_default()
+            image.broker(broker).map_or_default(|known| vitals.failing_directories(known))
         };
         let heartbeats = Arc::new(Heartbeats::new(HeartbeatsOptions {
             broker: self.membership.broker,

@@ -147,7 +147,7 @@ impl Joining<'_> {
     /// The folder of the metadata, in the first log directory.
     pub(super) fn metadata_folder(&self) -> PathBuf {
         let first = self.listening.config.data_dirs.first();
-        first.map(|dir| dir.join(METADATA_FOLDER)).unwrap_or_default()
+        first.map_or_default(|dir| dir.join(METADATA_FOLDER))
     }
 
     /// The broker's id: from the configuration, the log directories, or the metadata that knows

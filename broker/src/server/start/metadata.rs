@@ -55,7 +55,7 @@ impl Joining<'_> {
 
     /// The brokers that had the metadata when this broker last ran.
     fn peers(&self) -> Vec<Address> {
-        let stored = self.directories.first().map(|dir| dir.peers()).unwrap_or_default();
+        let stored = self.directories.first().map_or_default(|dir| dir.peers());
         stored.iter().filter_map(|address| address.parse().ok()).collect()
     }
 

@@ -49,7 +49,7 @@ pub(super) fn open_store(listening: &Listening) -> Result<Option<Cache>, StartEr
 }
 
 fn invalid(OpenError { option, problem, switch }: OpenError) -> StartError {
-    let switch = switch.map(|name| format!(" with tiering.{name}=true")).unwrap_or_default();
+    let switch = switch.map_or_default(|name| format!(" with tiering.{name}=true"));
     StartError::Store { option, problem: problem + &switch }
 }
 

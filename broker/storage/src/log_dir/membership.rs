@@ -175,7 +175,7 @@ impl LogDir {
     pub fn peers(&self) -> Vec<String> {
         let stored = Peers::load(&*self.fs, &self.path);
         let own = stored.filter(|peers| peers.properties.identity == self.identity());
-        own.map(|peers| peers.addresses).unwrap_or_default()
+        own.map_or_default(|peers| peers.addresses)
     }
 
     /// Stores durably that the cluster has other brokers, and that those at `addresses` can give

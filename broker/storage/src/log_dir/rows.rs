@@ -92,7 +92,7 @@ impl RowKind {
         fs: &dyn FileSystem,
         path: &Path,
     ) -> Result<BTreeMap<(TopicPartition, Offset), i64>, CheckpointError> {
-        Ok(self.load(fs, path)?.map(|(values, _)| values).unwrap_or_default())
+        Ok(self.load(fs, path)?.map_or_default(|(values, _)| values))
     }
 
     pub(super) fn load(

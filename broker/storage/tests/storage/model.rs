@@ -493,7 +493,7 @@ impl Bench {
 
     fn checkpointed(&self, recovery_point: Offset, clean: bool) -> CheckpointedState {
         let log_start = self.model.log_start;
-        let last_appends = self.log.as_ref().map(Log::segment_appends).unwrap_or_default();
+        let last_appends = self.log.as_ref().map_or_default(Log::segment_appends);
         CheckpointedState {
             recovery_point,
             synced_end: recovery_point,

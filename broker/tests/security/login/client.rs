@@ -117,7 +117,7 @@ async fn restart_fails_no_send() {
         within(receipt).await.unwrap();
     }
     assert!(client.stats().connections_lost > 0);
-    assert!(read_values(&client, "events", values.len()).await == values);
+    assert_eq!(read_values(&client, "events", values.len()).await, values);
 }
 
 #[tokio::test]

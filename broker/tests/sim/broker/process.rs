@@ -251,7 +251,7 @@ impl Process {
 
     /// The effects of the requests that this controller has executed since the last call.
     pub fn take_changes(&mut self) -> Vec<ImageChange> {
-        self.controller.as_mut().map(|it| std::mem::take(&mut it.changes)).unwrap_or_default()
+        self.controller.as_mut().map_or_default(|it| std::mem::take(&mut it.changes))
     }
 
     /// The state of the balancer, if it runs here.

@@ -348,7 +348,7 @@ impl World {
     /// of the deletions.
     pub fn take_served(&mut self, index: usize) -> Vec<Served> {
         let replicas = self.machines[index].process.as_mut().and_then(|it| it.replicas.as_mut());
-        let served = replicas.map(|it| it.mirroring.take_served()).unwrap_or_default();
+        let served = replicas.map_or_default(|it| it.mirroring.take_served());
         for served in &served {
             match *served {
                 Served::Deleted(topic_partition, log_start) => {

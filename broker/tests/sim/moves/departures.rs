@@ -66,7 +66,7 @@ impl World {
 
     /// The operator's regular check for brokers to remove.
     pub fn remove_leavers(&mut self) -> CheckResult {
-        for index in self.moves.as_ref().map(|it| it.leavers.clone()).unwrap_or_default() {
+        for index in self.moves.as_ref().map_or_default(|it| it.leavers.clone()) {
             let image = self.invariants.image().clone();
             let broker = broker_of(index);
             let is_empty = !has_replicas(&image, broker);

@@ -116,7 +116,7 @@ impl ValidatedWriter {
         self.written.insert(number, schema);
         let framed = |id: i64| [&[0][..], &u32::try_from(id).unwrap().to_be_bytes()].concat();
         // An empty header stands for no id, because the first bytes of a number resemble an id.
-        let header = schema.map(framed).unwrap_or_default();
+        let header = schema.map_or_default(framed);
         let time = TimestampMs::new(EPOCH_MS + i64::try_from(now.as_millis()).unwrap());
         let mut builder = BatchBuilder::new(Compression::None, 4_096);
         let headers = [(VALUE_SCHEMA_HEADER, Some(&header[..]))];

@@ -271,7 +271,7 @@ impl Objects {
                     .await?;
                     let before =
                         before.filter(|trailer| trailer.object.name.end == chain.last.name.first);
-                    Ok(before.map(|trailer| trailer.list()).unwrap_or_default().with(chain.last))
+                    Ok(before.map_or_default(|trailer| trailer.list()).with(chain.last))
                 }
                 loaded => Ok(loaded?.list()),
             }

@@ -128,7 +128,7 @@ fn any_missing_objects_leave_the_others_readable() {
             missing.extend(end - rng.usize(..4)..end);
         }
         for (index, built) in fixture.built.iter().enumerate() {
-            let bytes = Some(built.bytes.clone()).filter(|_| !missing.contains(&index));
+            let bytes = (!missing.contains(&index)).then(|| built.bytes.clone());
             fixture.store.set_object(&fixture.key(index), bytes);
         }
         let objects = Objects::new(Arc::new(fixture.store.clone()), 1 << 20);

@@ -192,7 +192,7 @@ impl GroupStart {
         };
         let is_member = group.subscription.is_some();
         let member = is_member.then(|| Member::new(options, fastrand::Rng::new(), started_at));
-        let id = member.as_ref().map(|member| member.id().to_owned()).unwrap_or_default();
+        let id = member.as_ref().map_or_default(|member| member.id().to_owned());
         let status = Arc::new(Mutex::new(MemberStatus { member: id, last_error: None }));
         self.shared.buffer().set_open(is_member);
         let worker = GroupTask {

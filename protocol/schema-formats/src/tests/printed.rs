@@ -105,7 +105,7 @@ fn random_payload(rng: &mut Rng, schema: &Value) -> Vec<u8> {
             let keys: Vec<_> = KEYS.into_iter().filter(|_| rng.bool()).collect();
             let mut bytes = if keys.is_empty() { Vec::new() } else { size(keys.len()) };
             for key in keys {
-                bytes.extend(schema.get("values").map(|_| avro_bytes(key)).unwrap_or_default());
+                bytes.extend(schema.get("values").map_or_default(|_| avro_bytes(key)));
                 bytes.extend(random_payload(rng, schema.get("values").unwrap_or(&schema["items"])));
             }
             [bytes, vec![0]].concat()

@@ -197,7 +197,7 @@ impl Drawing<'_> {
 
     fn legend(&self, svg: &mut fmt::Formatter<'_>, curve: &Curve, y: f64) -> fmt::Result {
         let name = Text(&curve.name, NAME_CHARS_MAX);
-        let summary = self.plot.limit_us.map(|limit| curve.summary(limit)).unwrap_or_default();
+        let summary = self.plot.limit_us.map_or_default(|limit| curve.summary(limit));
         writeln!(
             svg,
             r#"<g transform="translate({LEFT} {y})"><path class="p99" d="M0 -4h24"/><circle class="solid" cx="12" cy="-4" r="4"/>

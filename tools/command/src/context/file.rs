@@ -113,7 +113,7 @@ fn path(name: &str) -> Option<PathBuf> {
 
 /// The names of all contexts for completion; none if the file cannot be read.
 pub fn names() -> Vec<String> {
-    Contexts::load().map(|file| file.contexts.into_keys().collect()).unwrap_or_default()
+    Contexts::load().map_or_default(|file| file.contexts.into_keys().collect())
 }
 
 /// The connection to use. Options come before variables, addresses before names, and the context in

@@ -264,8 +264,7 @@ impl Rescue<'_> {
         }
         let readers = Readers::new(theirs.map_err(Failure::into_text), ours);
         let target = target_of(&self.ours, self.topic);
-        let encodings =
-            schemas.as_ref().map(|both| KeyEncodings::new(both, name)).unwrap_or_default();
+        let encodings = schemas.as_ref().map_or_default(|both| KeyEncodings::new(both, name));
         let schemas = UsedSchemas::new(
             schemas.map_err(Failure::into_text),
             name,

@@ -368,7 +368,7 @@ impl DiskPart {
         if self.replicas > 1 && self.log_bytes < self.disk_bytes / 4 {
             details = format!("{details} for {}", values::count(self.replicas, "replica"));
         }
-        let remark = self.remark().map(|remark| format!(", {remark}")).unwrap_or_default();
+        let remark = self.remark().map_or_default(|remark| format!(", {remark}"));
         format!("{} ({details}{remark})", self.label())
     }
 }

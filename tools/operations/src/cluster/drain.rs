@@ -53,7 +53,7 @@ pub async fn drain_warnings(admin: &Admin, brokers: &[BrokerId]) -> Vec<String> 
     if brokers.is_empty() || racks_of(&overview.cluster.brokers).losable().next().is_none() {
         return Vec::new();
     }
-    forecast(admin, &overview, brokers).await.map(|it| it.rack_warnings).unwrap_or_default()
+    forecast(admin, &overview, brokers).await.map_or_default(|it| it.rack_warnings)
 }
 
 async fn forecast(

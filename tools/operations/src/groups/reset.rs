@@ -185,8 +185,8 @@ pub fn plan_reset<'a>(
             )
         });
         let repetition = is_queue.then(|| QUEUE_WARNING.to_owned());
-        let former = described.as_ref().map(committed).unwrap_or_default();
-        let members = described.map(|it| it.members).unwrap_or_default();
+        let former = described.as_ref().map_or_default(committed);
+        let members = described.map_or_default(|it| it.members);
         let result = ResetPlan {
             group: group.to_owned(),
             executed: false,

@@ -119,7 +119,7 @@ fn not_checked(reason: &str) -> Problem {
 fn with_remedy_and_broker(reported: ClusterProblem) -> Problem {
     let ClusterProblem { code, is_warning, broker, message, remedy, topics, .. } = reported;
     let Some(remedy) = remedy else {
-        let remedy = ProblemKind::from_code(&code).map(ProblemKind::remedy).unwrap_or_default();
+        let remedy = ProblemKind::from_code(&code).map_or_default(ProblemKind::remedy);
         let named = broker_of_problem(&message);
         let problem = Problem { code, is_warning, broker, message, remedy: remedy.into(), topics };
         return named.into_iter().fold(problem, Problem::of_broker);

@@ -182,7 +182,7 @@ impl MonitoredGroup {
             hidden_topics: queues.hidden_topics(&it.group),
             former_topics: queues.former_topics(&it.group),
             full_broker: queue.and_then(|it| it.full_broker).map(BrokerId::get),
-            lost_locks: queue.map(|it| it.lost_locks).unwrap_or_default(),
+            lost_locks: queue.map_or_default(|it| it.lost_locks),
             is_copied: offsets().next().is_some()
                 && offsets().all(|offset| offset.leader_epoch == LeaderEpoch::COPIED),
             is_long_unused: queues.is_long_unused(&it.group),

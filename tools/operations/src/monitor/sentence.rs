@@ -23,7 +23,7 @@ pub(super) fn sentence(
 }
 
 fn general_sentence(group: &MonitoredGroup, status: Status, culprit: Option<&Followed>) -> String {
-    let name = culprit.map(Followed::name).unwrap_or_default();
+    let name = culprit.map_or_default(Followed::name);
     let records = group.queue.unwrap_or_default();
     let noun = group.noun();
     match status {
@@ -73,7 +73,7 @@ fn general_sentence(group: &MonitoredGroup, status: Status, culprit: Option<&Fol
         }
         Status::Rebalancing => "The group is rebalancing".to_owned(),
         Status::OpenTransaction => {
-            let transaction = culprit.map(|it| it.findings.transaction()).unwrap_or_default();
+            let transaction = culprit.map_or_default(|it| it.findings.transaction());
             format!("Partition {name} waits for {transaction}")
         }
         Status::AtSource => {

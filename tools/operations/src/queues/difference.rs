@@ -129,7 +129,7 @@ fn changed_settings(
     before: Option<&BTreeMap<String, String>>,
     after: &BTreeMap<String, String>,
 ) -> Vec<ChangedQueueSetting> {
-    let described = before.map(GroupSettings::describe).unwrap_or_default();
+    let described = before.map_or_default(GroupSettings::describe);
     let changed = after.iter().filter_map(|(key, after)| {
         let before = described.iter().find(|setting| setting.key == key);
         let before = before.map(|setting| setting.value.clone());

@@ -96,7 +96,7 @@ impl JobPartitions {
         if let Some(partition) = partition {
             selected.retain(|source| source.partition == partition);
             if selected.is_empty() {
-                let place = topic.map(|topic| format!(" in topic {topic}")).unwrap_or_default();
+                let place = topic.map_or_default(|topic| format!(" in topic {topic}"));
                 let what = format!("partition {partition}{place}");
                 return Err(self.lacks(ErrorCode::UnknownPartition, &what));
             }

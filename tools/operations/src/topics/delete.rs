@@ -258,7 +258,7 @@ pub async fn space_warnings(
 
 /// The sizes of the partitions whose leaders tell them.
 async fn log_sizes(admin: &Admin, topic: &str) -> BTreeMap<i32, u64> {
-    let partitions = admin.describe_topic(topic).await.map(|it| it.partitions).unwrap_or_default();
+    let partitions = admin.describe_topic(topic).await.map_or_default(|it| it.partitions);
     let sizes = partitions.iter().map(|log| (log.partition.get(), u64::try_from(log.log_bytes)));
     sizes.filter_map(|(partition, bytes)| Some((partition, bytes.ok()?))).collect()
 }

@@ -120,7 +120,7 @@ async fn listed(
         let remote_bytes = in_store.get(&topic.name).copied();
         ListedTopic {
             mirror: described.is_some_and(|it| mirror_source(it).is_some()),
-            content: described.map(|it| TopicContent::of(it, remote_bytes)).unwrap_or_default(),
+            content: described.map_or_default(|it| TopicContent::of(it, remote_bytes)),
             summary: TopicSummary::new(
                 topic.name,
                 topic.id,

@@ -346,7 +346,7 @@ impl ShardModel {
             high_watermark: position.high_watermark,
             lag_records: position.lag_records,
             lag_ms: self.age_ms(seen),
-            owner: owner.map(|(number, _)| number.to_string()).unwrap_or_default(),
+            owner: owner.map_or_default(|(number, _)| number.to_string()),
             metadata: String::new(),
             commit_time: seen.commit_time,
         }

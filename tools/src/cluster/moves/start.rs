@@ -188,7 +188,7 @@ impl MoveArgs {
     fn change(&self, placement: &Placement, topics: &BTreeMap<String, DescribedTopic>) -> Change {
         let index = usize::try_from(placement.partition).ok();
         let described = topics.get(&placement.topic).and_then(|it| it.partitions.get(index?));
-        let (from, target) = described.map(endpoints).unwrap_or_default();
+        let (from, target) = described.map_or_default(endpoints);
         let to = match (self.cancel, self.unpin) {
             (true, _) => from,
             (_, true) => target,

@@ -97,7 +97,7 @@ impl Team {
 
     /// Each connection has a new client id, so only the sum of the user shows the load.
     async fn reconnect(self) {
-        for number in 0_u64.. {
+        for number in 0..u64::MAX {
             let admin = self.client(&format!("page-{number}")).admin();
             admin.describe_topic_metadata(&self.topic()).await.unwrap();
         }

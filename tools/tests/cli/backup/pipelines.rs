@@ -36,7 +36,7 @@ async fn exported_groups(secured: &Secured, user: &str) -> BTreeSet<String> {
 
 async fn write_orders(client: Client, first: u64) {
     let mut producer = client.producer().transactional(format!("shop-{first}")).await.unwrap();
-    for number in first.. {
+    for number in first..u64::MAX {
         let mut transaction = producer.begin().await.unwrap();
         for topic in ORDERS {
             transaction.send(Record::to(topic).value(&number.to_string())).await.unwrap();

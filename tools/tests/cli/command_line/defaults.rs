@@ -10,7 +10,7 @@ use super::moves::good;
 fn row(output: &str, name: &str) -> String {
     let rows = output.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
     let row = rows.into_iter().find(|row| row.first() == Some(&name));
-    row.map(|row| row[1..].join(" ")).unwrap_or_default()
+    row.map_or_default(|row| row[1..].join(" "))
 }
 
 #[test]

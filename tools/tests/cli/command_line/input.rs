@@ -206,11 +206,11 @@ fn copy_carries_records_up_to_the_limit_of_the_topic() {
     broker.run_with(&["produce", "old"], fitting.as_bytes()).good();
     let printed = consumed(&broker, "old", "json");
     broker.run_with(&["produce", "new", "--format", "json"], printed.as_bytes()).good();
-    assert!(consumed(&broker, "new", "value") == fitting);
+    assert_eq!(consumed(&broker, "new", "value"), fitting);
 
     let large = lines(2_000_000);
     broker.run_with(&["produce", "wide"], large.as_bytes()).good();
-    assert!(consumed(&broker, "wide", "value") == large);
+    assert_eq!(consumed(&broker, "wide", "value"), large);
     broker
         .run_with(&["produce", "old"], large.as_bytes())
         .failed(1, &["line 2: ", "max.message.bytes", "1 of 1"]);

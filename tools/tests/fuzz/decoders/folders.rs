@@ -137,7 +137,7 @@ fn mend_journal(input: &mut Vec<u8>) {
     if bytes.len() < 4096 {
         mend_checkpoint(bytes);
     }
-    for frame in bytes.chunks_exact_mut(4096) {
+    for frame in bytes.as_chunks_mut::<4096>().0 {
         let (header, rest) = frame.split_at_mut(44);
         let length = u32::from_be_bytes(header[32..36].try_into().unwrap());
         let entries = rest.get(..length as usize).unwrap_or_default();

@@ -178,7 +178,7 @@ impl Visitor {
             None => None,
         };
         let login = logins.check(credentials).await?;
-        let id = proof.as_ref().map(Proof::caller_id).unwrap_or_default();
+        let id = proof.as_ref().map_or_default(Proof::caller_id);
         self.web.callers().get_or_create(id, clock::now(), || {
             let Some(proof) = proof else {
                 return Ok(Caller::new(id, login.user, Vec::new(), login.client)?);

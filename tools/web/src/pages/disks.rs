@@ -31,7 +31,7 @@ struct Parameters {
 
 impl Parameters {
     fn broker_text(self) -> String {
-        self.broker.map(|id| id.to_string()).unwrap_or_default()
+        self.broker.map_or_default(|id| id.to_string())
     }
 
     /// Empty for the default.

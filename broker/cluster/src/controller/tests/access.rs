@@ -316,7 +316,7 @@ fn acls_have_limits_and_fit_a_snapshot() {
         cluster.image.term(),
         &cluster.image.to_records(),
     );
-    assert!(copy.unwrap().access() == cluster.image.access());
+    assert_eq!(copy.unwrap().access(), cluster.image.access());
 
     assert_eq!(cluster.edit(&[add_acl("ann", "t")]), Err(ErrorCode::AccessLimit));
     let search = vec![AccessEdit::RemoveAcls { filter: AclFilter::default() }];

@@ -29,8 +29,8 @@ impl ReplicaCounts {
 
     /// Accounts for a partition that is created, changed or deleted.
     pub(super) fn replace(&mut self, old: Option<&Partition>, new: Option<&Partition>) {
-        let before = old.map(kinds).unwrap_or_default();
-        let after = new.map(kinds).unwrap_or_default();
+        let before = old.map_or_default(kinds);
+        let after = new.map_or_default(kinds);
         if before == after {
             return;
         }

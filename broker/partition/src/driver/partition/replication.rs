@@ -472,7 +472,7 @@ impl Partition {
     pub fn followers(&self, now: Monotonic) -> Vec<FollowerStatus> {
         // These numbers are only informative, so ignore a poisoned lock.
         let replica = self.replica.lock().unwrap_or_else(PoisonError::into_inner);
-        replica.leader().map(|leader| leader.followers(now)).unwrap_or_default()
+        replica.leader().map_or_default(|leader| leader.followers(now))
     }
 
     /// The epoch in which this replica leads, and the other brokers that may be elected after it.

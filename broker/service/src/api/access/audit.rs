@@ -87,7 +87,7 @@ fn describe(before: &Access, edit: &AccessEdit) -> Described {
     let change_if = |changes| if changes { Expected::Change } else { Expected::NoChange };
     let of_quota = |text: String, entity, key, new| {
         let old = before.quotas().stored(entity, key);
-        let was = old.filter(|_| old != new).map(|old| format!(" (was {old})")).unwrap_or_default();
+        let was = old.filter(|_| old != new).map_or_default(|old| format!(" (was {old})"));
         Described {
             operation: Operation::AlterConfigs,
             text: text + &was,

@@ -104,7 +104,7 @@ impl<F: Fn(TopicId) -> Option<String>> ClientListing<F> {
         Some(ClientEntry {
             user: client.name.user.to_string(),
             client_id: client.name.client_id.to_string(),
-            host: client.name.address.map(|address| address.to_string()).unwrap_or_default(),
+            host: client.name.address.map_or_default(|address| address.to_string()),
             library: client.name.library.to_string(),
             connections,
             uses_former_password,

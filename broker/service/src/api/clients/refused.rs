@@ -95,7 +95,7 @@ mod tests {
                 at: at(seconds),
             });
         }
-        let partitions = writes.lasting(at(now)).map(|it| it.partitions).unwrap_or_default();
+        let partitions = writes.lasting(at(now)).map_or_default(|it| it.partitions);
         partitions.iter().map(|it| it.partition.get()).collect()
     }
 

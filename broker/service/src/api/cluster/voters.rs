@@ -58,7 +58,7 @@ fn voters(image: &Image, listener: &str) -> Vec<DescribedVoter> {
             "learner"
         };
         let state = broker.map_or("removed", |broker| state(image, broker));
-        let (host, port) = broker.map(|broker| endpoint(broker, listener)).unwrap_or_default();
+        let (host, port) = broker.map_or_default(|broker| endpoint(broker, listener));
         DescribedVoter { broker: id, role: role.to_owned(), host, port, state: state.to_owned() }
     };
     brokers.into_iter().map(describe).collect()

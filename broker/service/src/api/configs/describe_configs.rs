@@ -137,7 +137,7 @@ fn describe(
         SettingsOf::Broker(broker) if [me, BrokerId::NONE].contains(broker) => {
             let config = Arc::clone(&services.config);
             let replication_factor = Rules::of(&config).replication_factor(image.brokers().len());
-            let endpoints = image.broker(me).map(|it| it.endpoints.clone()).unwrap_or_default();
+            let endpoints = image.broker(me).map_or_default(|it| it.endpoints.clone());
             let stored_for = |owner| -> Configs {
                 let stored = image.settings().stored(owner);
                 stored.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()

@@ -35,7 +35,7 @@ fn answer(
 ) -> Result<LogLevelResponse, Failure> {
     check_broker(services, request.broker)?;
     let temporary = match &request.levels {
-        None => ProcessLog::get().map(ProcessLog::temporary).unwrap_or_default(),
+        None => ProcessLog::get().map_or_default(ProcessLog::temporary),
         Some(text) => {
             let levels = LogLevels::parse(text).map_err(|error| invalid(&error))?;
             let remaining = Duration::from_millis(request.duration_ms);

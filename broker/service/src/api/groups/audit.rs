@@ -133,10 +133,7 @@ fn old_offsets(
 
 fn describe(image: &Image, offsets: &[NewOffset], old: &OldOffsets) -> String {
     let named = offsets.iter().map(|(topic_partition, new)| {
-        let was = old
-            .get(topic_partition)
-            .map(|old| format!(" (was {})", shown(*old)))
-            .unwrap_or_default();
+        let was = old.get(topic_partition).map_or_default(|old| format!(" (was {})", shown(*old)));
         format!("{} to {}{was}", partition_name(image, *topic_partition), shown(*new))
     });
     format!("set the offset of {}", bounded(named))

@@ -67,7 +67,7 @@ impl Call for StrayReplicasRequest {
 fn topic_name(dir: &LogDir, folder: &Path) -> String {
     let file = dir.fs().read_small(&folder.join(METADATA_FILE), PartitionMetadata::BYTES_MAX);
     let metadata = file.ok().and_then(|bytes| PartitionMetadata::decode(&bytes).ok());
-    metadata.map(|metadata| metadata.name).unwrap_or_default()
+    metadata.map_or_default(|metadata| metadata.name)
 }
 
 fn size(dir: &LogDir, folder: &Path) -> u64 {

@@ -77,7 +77,7 @@ fn describe(
     let group = group.and_then(only_queue);
     let failure = group.as_ref().err().filter(|failure| failure.code != ErrorCode::UnknownGroup);
     let (error_code, error_message) = outcome(API, failure);
-    let offsets = group.map(|group| group.offsets).unwrap_or_default();
+    let offsets = group.map_or_default(|group| group.offsets);
     let known: HashMap<_, _> = offsets.iter().map(|offset| (offset.partition, offset)).collect();
     let topic = |ShareOffsetsTopic { topic_name, partitions }| {
         let found = view.topic_named(Operation::Describe, &topic_name).map_err(Failure::shortened);

@@ -84,7 +84,7 @@ fn page_is_torn_at_any_byte() {
         let bytes = left(&disk);
         let kept = bytes.iter().take_while(|byte| **byte == 2).count();
         if bytes.len() == 4096 && kept > 0 && kept < 4096 {
-            assert!(disk.stats().pages_torn == 1);
+            assert_eq!(disk.stats().pages_torn, 1);
             torn.push(kept);
         }
     }

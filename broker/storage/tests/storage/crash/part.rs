@@ -242,7 +242,7 @@ impl CrashedLog {
         let mut is_spoiled = Vec::new();
         for batch in readable {
             let read = reader.read(Offset::new(batch.base), 1, Offset::new(end), true);
-            let bytes = read.map(thalweg_storage::Read::into_bytes).unwrap_or_default();
+            let bytes = read.map_or_default(thalweg_storage::Read::into_bytes);
             ensure!(bytes.is_empty() || bytes == batch.bytes, "damage at {} was read", batch.base);
             is_spoiled.push(bytes.is_empty());
         }

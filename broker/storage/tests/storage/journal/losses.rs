@@ -85,7 +85,7 @@ fn after_loss(name: &str, loss: Loss, has_checkpoint: bool) -> Bench {
         Loss::OlderCopy => content = older,
         Loss::CopyOfEarlierJournal => content = earlier.content(name),
     }
-    replace(&bench, name, Some(&content[..]).filter(|_| !matches!(loss, Loss::Missing)));
+    replace(&bench, name, (!matches!(loss, Loss::Missing)).then_some(&content[..]));
     bench
 }
 

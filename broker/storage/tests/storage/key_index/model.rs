@@ -90,7 +90,7 @@ impl World<'_> {
         for _ in 0..self.random.u8(1..5) {
             let key = self.random.choice(KEYS).filter(|_| self.random.u8(0..8) > 0);
             let value = format!("value {}", self.random.u16(..));
-            let value = Some(value.as_bytes()).filter(|_| self.random.u8(0..8) > 0);
+            let value = (self.random.u8(0..8) > 0).then_some(value.as_bytes());
             builder.try_append(NOW, key.map(str::as_bytes), value, NO_HEADERS).unwrap();
         }
         let checked =

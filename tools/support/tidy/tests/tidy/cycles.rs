@@ -43,7 +43,7 @@ fn reachable<'a>(imports: &BTreeMap<&'a str, Files<'a>>, from: &'a str) -> Files
 /// Whether all files are one of them or its child modules.
 fn is_one_module(files: &Files<'_>) -> bool {
     // `a.rs` sorts before `a/b.rs`.
-    let folder = files.first().map(|parent| parent.replace(".rs", "/")).unwrap_or_default();
+    let folder = files.first().map_or_default(|parent| parent.replace(".rs", "/"));
     files.iter().skip(1).all(|child| child.starts_with(&folder))
 }
 

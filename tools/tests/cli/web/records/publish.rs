@@ -36,7 +36,7 @@ fn lines_give_the_records_of_thalweg_produce() {
     };
     let records = stored("events");
     assert_eq!(records.len(), 1707);
-    assert!(records == stored("twin"));
+    assert_eq!(records, stored("twin"));
     let offsets = (0..3).map(|partition| {
         let count = records.iter().filter(|it| it["partition"] == partition).count();
         json!({ "partition": partition, "offset": 0, "last_offset": count - 1, "records": count })

@@ -143,7 +143,7 @@ pub(super) async fn find(
         allows_partial: query.partial,
     };
     let mut file = Download::requested(&topic, wanted)?;
-    let file_headers = file.as_ref().map(Download::headers).unwrap_or_default();
+    let file_headers = file.as_ref().map_or_default(Download::headers);
     let request = FindRequest { decoder: web.decoder(&caller), ..query.request(&topic)? };
     let client = caller.own_client()?;
     let finder = Finder::start(&client, &request).await?;

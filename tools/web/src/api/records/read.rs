@@ -165,7 +165,7 @@ pub(super) async fn read(
         allows_partial: query.partial,
     };
     let mut file = Download::requested(&topic, wanted)?;
-    let file_headers = file.as_ref().map(Download::headers).unwrap_or_default();
+    let file_headers = file.as_ref().map_or_default(Download::headers);
     let client = caller.own_client()?;
     let decoder = web.decoder(&caller);
     let remaining = query.count.unwrap_or(u64::MAX);

@@ -137,7 +137,7 @@ impl Wanted {
 
     /// The address of another page of the queue, with this filter.
     fn href(&self, group: &str, path: &str, limit: Option<usize>) -> String {
-        let limit = limit.map(|it| it.to_string()).unwrap_or_default();
+        let limit = limit.map_or_default(|it| it.to_string());
         let query = [("key", self.key.as_str()), ("show", self.show.name()), ("limit", &limit)];
         links::with_query(&format!("{}{path}", links::group(group)), &query)
     }
@@ -165,7 +165,7 @@ impl Wanted {
         let command = CommandLine::new("queue jobs", group)
             .option("--key", &self.key)
             .option("--state", self.show.state().map_or("", JobStateName::name))
-            .option("--limit", &self.limit.map(|it| it.to_string()).unwrap_or_default());
+            .option("--limit", &self.limit.map_or_default(|it| it.to_string()));
         if self.show == Selection::Blocking { command.flag("--blocking") } else { command }
     }
 }

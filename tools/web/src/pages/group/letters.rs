@@ -103,7 +103,7 @@ async fn list(
     let listing = Letters::read(&viewer, &group, &filter).await;
     let command = CommandLine::new("queue letters", &group)
         .option("--reason", reason(&filter))
-        .option("--limit", &filter.limit.map(|it| it.to_string()).unwrap_or_default());
+        .option("--limit", &filter.limit.map_or_default(|it| it.to_string()));
     let body = html! {
         div.stack { (letters(&viewer, listing.as_ref(), &filter)) (command.markup(&viewer)) }
     };
@@ -215,7 +215,7 @@ fn reason(filter: &LetterFilter) -> &str {
 
 /// The address of a page of the queue, with the filter's reason.
 fn href(group: &str, path: &str, filter: &LetterFilter, limit: Option<usize>) -> String {
-    let limit = limit.map(|it| it.to_string()).unwrap_or_default();
+    let limit = limit.map_or_default(|it| it.to_string());
     let query = [("reason", reason(filter)), ("limit", &limit)];
     links::with_query(&format!("{}{path}", links::group(group)), &query)
 }

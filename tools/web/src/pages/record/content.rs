@@ -133,7 +133,7 @@ impl<'a> RecordField<'a> {
     fn schema_notice(self) -> Html {
         match (self.decoded.map(|it| &it.json), self.schema()) {
             (Some(Err(error)), _) => ui::notice(Tone::Warn, &ui::prose(&error.to_string())),
-            (Some(Ok(_)), _) => self.annotations().map(decoding_notice).unwrap_or_default(),
+            (Some(Ok(_)), _) => self.annotations().map_or_default(decoding_notice),
             (None, Some(schema)) => {
                 let hint = format!(
                     "These bytes seem to be written with schema {schema}. If another registry has \

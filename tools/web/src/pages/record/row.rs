@@ -91,7 +91,7 @@ impl RecordTable {
                         @else { span.absent title="The value has no such field" { "–" } }
                     }
                 }
-                td.num.size.dim.wide { (value.map(|it| values::size(it.len() as u64)).unwrap_or_default()) }
+                td.num.size.dim.wide { (value.map_or_default(|it| values::size(it.len() as u64))) }
                 td.groups { @if let Some(groups) = groups { (readers(groups)) } }
             }
         }

@@ -31,7 +31,7 @@ pub(crate) fn schema_settings(subject_name: Option<&str>) -> String {
 
 /// Without a version, the deletion of the whole subject.
 pub(crate) fn schema_deletion(subject_name: &str, version: Option<i32>) -> String {
-    let version = version.map(|number| format!("/versions/{number}")).unwrap_or_default();
+    let version = version.map_or_default(|number| format!("/versions/{number}"));
     format!("{}{version}/delete", subject(subject_name))
 }
 

@@ -40,7 +40,7 @@ impl Translate for DescribeUserScramCredentialsRequest {
                 DescribeUserScramCredentialsResponse {
                     error_code,
                     error_message,
-                    results: response.map(|it| select(&it.users, names)).unwrap_or_default(),
+                    results: response.map_or_default(|it| select(&it.users, names)),
                     ..Default::default()
                 }
             })
