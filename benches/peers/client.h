@@ -12,7 +12,7 @@
 
 #include "rdkafka.h"
 
-#define LATENCIES_MAX 10000000
+constexpr int LATENCIES_MAX = 10'000'000;
 
 static char **settings;
 static int partitions;
@@ -38,7 +38,7 @@ static const char *setting(const char *name) {
         if (!strncmp(*at, name, length) && (*at)[length] == '=')
             return *at + length + 1;
     fail("missing setting: %s=", name);
-    return NULL;
+    return nullptr;
 }
 
 static long number(const char *name) { return atol(setting(name)); }
@@ -49,7 +49,7 @@ static long nanos(clockid_t clock) {
     return now.tv_sec * 1000000000L + now.tv_nsec;
 }
 
-static long now(void) { return nanos(CLOCK_MONOTONIC); }
+static long now() { return nanos(CLOCK_MONOTONIC); }
 
 // The clock of a process counts nanoseconds, whereas /proc has only ticks of 10 ms.
 static double process_seconds(long pid) {
@@ -61,14 +61,14 @@ static double process_seconds(long pid) {
 }
 
 // CPU time of all brokers. The setting `pids` separates their ids by spaces.
-static double broker_seconds(void) {
+static double broker_seconds() {
     double seconds = 0;
     for (char *rest = (char *)setting("pids"); *rest;)
         seconds += process_seconds(strtol(rest, &rest, 10));
     return seconds;
 }
 
-static int broker_count(void) {
+static int broker_count() {
     int count = 1;
     for (const char *rest = setting("pids"); *rest; rest++)
         count += *rest == ' ';
@@ -81,7 +81,7 @@ struct usage {
     double broker, client;
 };
 
-static struct usage usage(void) {
+static struct usage usage() {
     return (struct usage){now(), broker_seconds(), nanos(CLOCK_PROCESS_CPUTIME_ID) / 1e9};
 }
 
@@ -109,7 +109,7 @@ static int ascending(const void *left, const void *right) {
     return (a > b) - (a < b);
 }
 
-static void print_latencies(void) {
+static void print_latencies() {
     double parts[] = {0.5, 0.99, 0.999};
     if (!latency_count)
         fail("no record was measured");
@@ -118,7 +118,7 @@ static void print_latencies(void) {
         printf(" %.1f", latencies[(long)(latency_count * parts[part])] / 1000.0);
 }
 
-// The opaque value of a record is the time from which on its latency counts; NULL: it is not measured.
+// The opaque value of a record is the time from which on its latency counts; nullptr: it is not measured.
 static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *record, void *opaque) {
     (void)client, (void)opaque;
     if (record->err)
@@ -128,7 +128,7 @@ static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *record, vo
     __atomic_add_fetch(&delivered, 1, __ATOMIC_RELEASE);
 }
 
-// configure <names and values of settings>: the list ends with NULL.
+// configure <names and values of settings>: the list ends with nullptr.
 static rd_kafka_conf_t *configure(const char *const *pairs) {
     char error[512];
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
@@ -154,7 +154,7 @@ static rd_kafka_t *client_of(rd_kafka_type_t type, rd_kafka_conf_t *conf) {
     return made;
 }
 
-// client <type> <names and values of settings>...: the list ends with NULL.
+// client <type> <names and values of settings>...: the list ends with nullptr.
 #define client(type, ...) client_of(type, configure((const char *[]){__VA_ARGS__}))
 
 // Waits for the response to a request that creates or deletes the topic.
@@ -163,7 +163,7 @@ static void await_topic(rd_kafka_queue_t *queue) {
     rd_kafka_event_t *event = rd_kafka_queue_poll(queue, 60000);
     if (!event || rd_kafka_event_error(event))
         fail("topic: %s", event ? rd_kafka_event_error_string(event) : "no response within a minute");
-    const rd_kafka_topic_result_t **topics = NULL;
+    const rd_kafka_topic_result_t **topics = nullptr;
     if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_CREATETOPICS_RESULT)
         topics = rd_kafka_CreateTopics_result_topics(rd_kafka_event_CreateTopics_result(event), &count);
     else
@@ -183,7 +183,7 @@ static void create_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue, const char 
     rd_kafka_NewTopic_set_config(topic, "flush.messages", flushed ? "1" : "9223372036854775807");
     rd_kafka_NewTopic_set_config(topic, "min.insync.replicas", broker_count() > 1 ? "2" : "1");
     rd_kafka_NewTopic_set_config(topic, "max.message.bytes", "8388608");
-    rd_kafka_CreateTopics(admin, &topic, 1, NULL, queue);
+    rd_kafka_CreateTopics(admin, &topic, 1, nullptr, queue);
     await_topic(queue);
     rd_kafka_NewTopic_destroy(topic);
 }

@@ -23,7 +23,7 @@ build_c_clients() {
         if grep -q -e "$library" "$librdkafka/Makefile.config"; then libraries+=("$library"); fi
     done
     for program in workload production; do
-        cc -O2 "-I$librdkafka/src" -o "$work/$program" "benches/peers/$program.c" "$librdkafka/src/librdkafka.a" \
+        cc -std=gnu23 -O2 "-I$librdkafka/src" -o "$work/$program" "benches/peers/$program.c" "$librdkafka/src/librdkafka.a" \
             "${libraries[@]}" -lm -lz -ldl -lpthread -lrt
     done
 }

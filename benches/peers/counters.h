@@ -19,7 +19,7 @@ struct counter {
 static struct counter *counters;
 static int counter_count;
 
-static void close_counters(void) {
+static void close_counters() {
     while (counter_count)
         close(counters[--counter_count].file);
 }
@@ -65,7 +65,7 @@ static int count_process(long pid, struct perf_event_attr *attributes) {
     char path[64];
     struct dirent **threads;
     snprintf(path, sizeof(path), "/proc/%ld/task", pid);
-    int is_counted = 1, count = scandir(path, &threads, NULL, NULL);
+    int is_counted = 1, count = scandir(path, &threads, nullptr, nullptr);
     if (count < 0)
         return cannot_count("list", path);
     for (int index = 0; index < count; index++) {
@@ -79,7 +79,7 @@ static int count_process(long pid, struct perf_event_attr *attributes) {
 
 // Opens all counters, or prints the reason and returns 0. Call this while the brokers are idle, because a thread that starts
 // meanwhile can be missed.
-static int open_counters(void) {
+static int open_counters() {
     struct perf_event_attr attributes[EVENT_COUNT] = {
         [CONTEXT_SWITCHES] = {.type = PERF_TYPE_SOFTWARE, .config = PERF_COUNT_SW_CONTEXT_SWITCHES}};
     int is_counted = find_tracepoint("raw_syscalls/sys_enter", &attributes[SYSTEM_CALLS]) &&
@@ -95,7 +95,7 @@ struct counts {
     uint64_t of[EVENT_COUNT];
 };
 
-static struct counts read_counters(void) {
+static struct counts read_counters() {
     struct counts sums = {0};
     for (int index = 0; index < counter_count; index++) {
         uint64_t count;

@@ -18,9 +18,9 @@
 #include "client.h"
 #include "counters.h"
 
-#define SECOND 1000000000L
+constexpr long SECOND = 1'000'000'000;
 // Sleep at least this long, so that the schedule costs little at high rates. The delay counts as latency.
-#define SLEEP_NANOS_MIN 500000
+constexpr int SLEEP_NANOS_MIN = 500'000;
 
 // The first bytes of a value.
 struct stamp {
@@ -40,10 +40,10 @@ static const char *numbered(const char *prefix, int index) {
     return name;
 }
 
-static long arrivals(void) { return __atomic_load_n(&arrived, __ATOMIC_ACQUIRE); }
+static long arrivals() { return __atomic_load_n(&arrived, __ATOMIC_ACQUIRE); }
 
-static void create_topics(void) {
-    rd_kafka_t *admin = client(RD_KAFKA_PRODUCER, "allow.auto.create.topics", "false", NULL);
+static void create_topics() {
+    rd_kafka_t *admin = client(RD_KAFKA_PRODUCER, "allow.auto.create.topics", "false", nullptr);
     rd_kafka_queue_t *queue = rd_kafka_queue_new(admin);
     for (int topic = 0; topic < topic_count; topic++)
         create_topic(admin, queue, numbered("production", topic), partitions / topic_count);
@@ -54,16 +54,16 @@ static void create_topics(void) {
 }
 
 // Acknowledgements, linger and requests in flight are the defaults of Kafka's own client. Idempotence is off, as in librdkafka.
-static void start_producers(void) {
+static void start_producers() {
     producers = calloc(producer_count, sizeof(*producers));
     outputs = calloc(producer_count, sizeof(*outputs));
     if (!producers || !outputs)
         fail("not enough memory");
     for (int index = 0; index < producer_count; index++) {
         rd_kafka_t *producer = client(RD_KAFKA_PRODUCER, "acks", "all", "linger.ms", "5", "max.in.flight", "5",
-                                      "delivery.report.only.error", "true", NULL);
+                                      "delivery.report.only.error", "true", nullptr);
         producers[index] = producer;
-        outputs[index] = rd_kafka_topic_new(producer, numbered("production", index % topic_count), NULL);
+        outputs[index] = rd_kafka_topic_new(producer, numbered("production", index % topic_count), nullptr);
     }
 }
 
@@ -87,7 +87,7 @@ static void *consume(void *consumer) {
         rd_kafka_message_destroy(record);
         __atomic_add_fetch(&arrived, 1, __ATOMIC_RELEASE);
     }
-    return NULL;
+    return nullptr;
 }
 
 // Whether every consumer has partitions, and every group has all partitions.
@@ -105,7 +105,7 @@ static int is_balanced(rd_kafka_t **consumers, int count) {
 }
 
 // The members commit their offsets every five seconds, which is the default.
-static void start_groups(void) {
+static void start_groups() {
     int count = group_count * (int)number("members");
     rd_kafka_t *consumers[count];
     rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(topic_count);
@@ -114,9 +114,9 @@ static void start_groups(void) {
     for (int index = 0; index < count; index++) {
         pthread_t thread;
         consumers[index] = client(RD_KAFKA_CONSUMER, "group.id", numbered("group", index % group_count), "auto.offset.reset",
-                                  "earliest", "fetch.queue.backoff.ms", "10", NULL);
+                                  "earliest", "fetch.queue.backoff.ms", "10", nullptr);
         rd_kafka_poll_set_consumer(consumers[index]);
-        if (rd_kafka_subscribe(consumers[index], topics) || pthread_create(&thread, NULL, consume, consumers[index]))
+        if (rd_kafka_subscribe(consumers[index], topics) || pthread_create(&thread, nullptr, consume, consumers[index]))
             fail("cannot start consumer %d", index);
     }
     rd_kafka_topic_partition_list_destroy(topics);
@@ -127,13 +127,13 @@ static void start_groups(void) {
 
 static void send_record(int producer, int partition, struct stamp stamp) {
     memcpy(value, &stamp, sizeof(stamp));
-    if (rd_kafka_produce(outputs[producer], partition, RD_KAFKA_MSG_F_COPY, value, size, NULL, 0, NULL))
+    if (rd_kafka_produce(outputs[producer], partition, RD_KAFKA_MSG_F_COPY, value, size, nullptr, 0, nullptr))
         fail("cannot produce: %s", rd_kafka_err2str(rd_kafka_last_error()));
     sent++;
 }
 
 // Waits until the groups have read everything, so that no round inherits a backlog.
-static void drain(void) {
+static void drain() {
     for (long deadline = now() + 90 * SECOND; arrivals() < sent * group_count && now() < deadline; usleep(10000))
         for (int index = 0; index < producer_count; index++)
             rd_kafka_poll(producers[index], 0);
@@ -192,7 +192,7 @@ int main(int count, char **args) {
     topic_count = (int)number("topics"), producer_count = (int)number("producers"), group_count = (int)number("groups");
     if (size < sizeof(struct stamp) || topic_count < 1 || partitions % topic_count || producer_count < topic_count)
         fail("expected records of at least %zu bytes, topics of equal size, and a producer for each", sizeof(struct stamp));
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     create_topics();
     start_groups();
     start_producers();

@@ -14,40 +14,40 @@
 
 #include "client.h"
 
-#define POLLED_MAX 10000
+constexpr int POLLED_MAX = 10'000;
 
 static const char *topic_name;
 static long warm_up_nanos, measured_nanos;
 // The number of consecutive records that go to the same partition.
 static long run_length = 1;
 
-static rd_kafka_t *batching_producer(void) {
+static rd_kafka_t *batching_producer() {
     return client(RD_KAFKA_PRODUCER, "acks", "all", "batch.size", setting("batch"), "batch.num.messages", "1000000",
                   "linger.ms", "5", "message.max.bytes", "8388608", "queue.buffering.max.messages", "1000000",
-                  "queue.buffering.max.kbytes", "65536", NULL);
+                  "queue.buffering.max.kbytes", "65536", nullptr);
 }
 
 // Each run of records is one batch, and no batch leaves before it is full.
-static rd_kafka_t *full_batch_producer(void) {
+static rd_kafka_t *full_batch_producer() {
     char records[24];
     run_length = number("batch") / size;
     snprintf(records, sizeof(records), "%ld", run_length);
     return client(RD_KAFKA_PRODUCER, "acks", "all", "batch.num.messages", records, "linger.ms", "10000",
-                  "queue.buffering.max.messages", "1000000", "queue.buffering.max.kbytes", "65536", NULL);
+                  "queue.buffering.max.messages", "1000000", "queue.buffering.max.kbytes", "65536", nullptr);
 }
 
 // Five requests in flight, as in Kafka's own client. Without a limit each record becomes a request, and Kafka, which serves
 // one request of a connection at a time, would be measured by the queue in its socket.
-static rd_kafka_t *eager_producer(void) {
+static rd_kafka_t *eager_producer() {
     return client(RD_KAFKA_PRODUCER, "acks", "all", "linger.ms", "0", "max.in.flight", "5",
-                  "queue.buffering.max.messages", "1000000", NULL);
+                  "queue.buffering.max.messages", "1000000", nullptr);
 }
 
 // The client pauses for only 10 ms when its queue is full, instead of a second.
 static rd_kafka_t *consumer(const char *group_id, const char *fetch_wait_ms) {
     return client(RD_KAFKA_CONSUMER, "group.id", group_id, "enable.auto.commit", "false", "fetch.message.max.bytes", "4194304",
                   "fetch.max.bytes", "67108864", "receive.message.max.bytes", "100000000", "queued.min.messages", "1000000",
-                  "fetch.queue.backoff.ms", "10", "fetch.wait.max.ms", fetch_wait_ms, NULL);
+                  "fetch.queue.backoff.ms", "10", "fetch.wait.max.ms", fetch_wait_ms, nullptr);
 }
 
 // produce <due>: waits while the client's queue is full.
@@ -69,10 +69,10 @@ static void flush(rd_kafka_t *producer) {
 // Spreads the records evenly. A topic object spares the lookup of the topic's name for each record.
 // Stops after `records` or at the deadline, and returns the number of records that were sent.
 static long send_all(rd_kafka_t *producer, long records, long deadline) {
-    rd_kafka_topic_t *topic = rd_kafka_topic_new(producer, topic_name, NULL);
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(producer, topic_name, nullptr);
     long sent = 0;
     for (; sent < records && (sent % 1000 || now() < deadline); sent++) {
-        while (rd_kafka_produce(topic, sent / run_length % partitions, 0, value, size, NULL, 0, NULL)) {
+        while (rd_kafka_produce(topic, sent / run_length % partitions, 0, value, size, nullptr, 0, nullptr)) {
             if (rd_kafka_last_error() != RD_KAFKA_RESP_ERR__QUEUE_FULL)
                 fail("cannot produce: %s", rd_kafka_err2str(rd_kafka_last_error()));
             rd_kafka_poll(producer, 10);
@@ -127,13 +127,13 @@ static void run_produce(rd_kafka_t *producer) {
     rd_kafka_destroy(producer);
 }
 
-static void run_fill(void) {
+static void run_fill() {
     rd_kafka_t *producer = batching_producer();
     send_all(producer, number("records"), LONG_MAX);
     rd_kafka_destroy(producer);
 }
 
-static void run_consume(void) {
+static void run_consume() {
     long records = number("records");
     run_fill();
     // The second pass begins only when the last fetch of the first pass has ended.
@@ -147,12 +147,12 @@ static void run_consume(void) {
 
 static void *read_as_group(void *reader) {
     read_all(reader, number("records"));
-    return NULL;
+    return nullptr;
 }
 
 // All groups read the whole topic at the same time, and each delivery counts as a record. A group is one consumer that assigns
 // the partitions to itself. It connects beforehand, but reads no record: the broker would remember the verification.
-static void run_first_pass(void) {
+static void run_first_pass() {
     long groups = number("groups"), deliveries = groups * number("records");
     rd_kafka_t *readers[groups];
     pthread_t threads[groups];
@@ -164,16 +164,16 @@ static void run_first_pass(void) {
     }
     struct usage before = usage();
     for (long index = 0; index < groups; index++)
-        if (pthread_create(&threads[index], NULL, read_as_group, readers[index]))
+        if (pthread_create(&threads[index], nullptr, read_as_group, readers[index]))
             fail("cannot start group %ld", index);
     for (long index = 0; index < groups; index++)
-        pthread_join(threads[index], NULL);
+        pthread_join(threads[index], nullptr);
     print_work(before, rate_since(before, deliveries), deliveries);
     for (long index = 0; index < groups; index++)
         rd_kafka_destroy(readers[index]);
 }
 
-static void run_fresh(void) {
+static void run_fresh() {
     run_fill();
     run_first_pass();
 }
@@ -227,9 +227,9 @@ static void transact(rd_kafka_t *producer, long records) {
 }
 
 // Begins the next transaction when the commit of the previous transaction is acknowledged.
-static void run_transactions(void) {
+static void run_transactions() {
     long records = number("records"), began;
-    rd_kafka_t *producer = client(RD_KAFKA_PRODUCER, "transactional.id", topic_name, NULL);
+    rd_kafka_t *producer = client(RD_KAFKA_PRODUCER, "transactional.id", topic_name, nullptr);
     require(rd_kafka_init_transactions(producer, 60000));
     // The first transaction waits for the connections; the warm-up begins after it.
     transact(producer, records);
@@ -250,12 +250,12 @@ static volatile int polling = 1;
 static void *poll_deliveries(void *producer) {
     while (polling)
         rd_kafka_poll(producer, 10);
-    return NULL;
+    return nullptr;
 }
 
 // Latency counts from the moment at which a record was due, whenever it was sent. The achieved rate counts the
 // acknowledgements that arrive while the measured records are sent: it is below the offered rate if a backlog grows.
-static void run_at_rate(void) {
+static void run_at_rate() {
     double nanos_each = 1e9 / number("rate");
     long warm = warm_up_nanos / nanos_each, all = warm + (long)(measured_nanos / nanos_each);
     rd_kafka_t *producer = eager_producer();
@@ -265,7 +265,7 @@ static void run_at_rate(void) {
     for (int partition = 0; partition < partitions; partition++)
         produce(producer, partition, 0);
     flush(producer);
-    pthread_create(&poller, NULL, poll_deliveries, producer);
+    pthread_create(&poller, nullptr, poll_deliveries, producer);
     long started = now(), delivered_before = 0;
     for (long place = 0; place < all; place++) {
         if (place == warm) {
@@ -275,7 +275,7 @@ static void run_at_rate(void) {
         long due = started + (long)(place * nanos_each);
         struct timespec until = {due / 1000000000L, due % 1000000000L};
         if (due > now())
-            clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL);
+            clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, nullptr);
         produce(producer, place % partitions, place >= warm ? due : 0);
     }
     double achieved = rate_since(before, __atomic_load_n(&delivered, __ATOMIC_ACQUIRE) - delivered_before);
@@ -285,7 +285,7 @@ static void run_at_rate(void) {
         usleep(1000);
     }
     polling = 0;
-    pthread_join(poller, NULL);
+    pthread_join(poller, nullptr);
     print_work(before, achieved, all - warm);
     print_latencies();
     rd_kafka_destroy(producer);
@@ -304,7 +304,7 @@ static void start_group_at_earliest(rd_kafka_t *admin, rd_kafka_queue_t *queue) 
     if (rd_kafka_ConfigResource_add_incremental_config(resource, "share.auto.offset.reset", RD_KAFKA_ALTER_CONFIG_OP_TYPE_SET,
                                                        "earliest"))
         fail("cannot choose the start of the queue");
-    rd_kafka_IncrementalAlterConfigs(admin, &resource, 1, NULL, queue);
+    rd_kafka_IncrementalAlterConfigs(admin, &resource, 1, nullptr, queue);
     rd_kafka_event_t *event = rd_kafka_queue_poll(queue, 60000);
     if (!event || rd_kafka_event_error(event))
         fail("group: %s", event ? rd_kafka_event_error_string(event) : "no response within a minute");
@@ -316,9 +316,9 @@ static void start_group_at_earliest(rd_kafka_t *admin, rd_kafka_queue_t *queue) 
     rd_kafka_ConfigResource_destroy(resource);
 }
 
-static rd_kafka_share_t *share_consumer(void) {
+static rd_kafka_share_t *share_consumer() {
     char error[512];
-    const char *pairs[] = {"group.id", group.name, "max.poll.records", setting("fetch"), "log_level", "3", NULL};
+    const char *pairs[] = {"group.id", group.name, "max.poll.records", setting("fetch"), "log_level", "3", nullptr};
     rd_kafka_share_t *consumer = rd_kafka_share_consumer_new(configure(pairs), error, sizeof(error));
     if (!consumer)
         fail("%s", error);
@@ -333,7 +333,7 @@ static rd_kafka_share_t *share_consumer(void) {
 // Each poll accepts the records of the previous poll.
 static void *work(void *consumer) {
     for (int has_joined = 0; !group.is_stopped;) {
-        rd_kafka_messages_t *records = NULL;
+        rd_kafka_messages_t *records = nullptr;
         long first_deliveries = 0;
         while (group.is_paused)
             usleep(5000);
@@ -352,7 +352,7 @@ static void *work(void *consumer) {
             group.joined += has_joined = 1;
     }
     rd_kafka_share_destroy(consumer);
-    return NULL;
+    return nullptr;
 }
 
 // Waits until the workers have received so many records, but not beyond the deadline.
@@ -376,11 +376,11 @@ static void warm_up_workers(rd_kafka_t *producer, long workers) {
 static void run_queue(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
     long workers = number("workers");
     pthread_t threads[workers];
-    rd_kafka_t *producer = client(RD_KAFKA_PRODUCER, "acks", "all", "batch.num.messages", setting("fetch"), NULL);
+    rd_kafka_t *producer = client(RD_KAFKA_PRODUCER, "acks", "all", "batch.num.messages", setting("fetch"), nullptr);
     snprintf(group.name, sizeof(group.name), "workers-%ld", now());
     start_group_at_earliest(admin, queue);
     for (long index = 0; index < workers; index++)
-        if (pthread_create(&threads[index], NULL, work, share_consumer()))
+        if (pthread_create(&threads[index], nullptr, work, share_consumer()))
             fail("cannot start worker %ld", index);
     warm_up_workers(producer, workers);
     group.is_paused = 1;
@@ -398,13 +398,13 @@ static void run_queue(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
 
     group.is_stopped = 1;
     for (long index = 0; index < workers; index++)
-        pthread_join(threads[index], NULL);
+        pthread_join(threads[index], nullptr);
     rd_kafka_destroy(producer);
 }
 
 static void delete_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
     rd_kafka_DeleteTopic_t *topic = rd_kafka_DeleteTopic_new(topic_name);
-    rd_kafka_DeleteTopics(admin, &topic, 1, NULL, queue);
+    rd_kafka_DeleteTopics(admin, &topic, 1, nullptr, queue);
     await_topic(queue);
     rd_kafka_DeleteTopic_destroy(topic);
 }
@@ -417,7 +417,7 @@ int main(int count, char **args) {
     measured_nanos = number("millis") * 1000000L;
     warm_up_nanos = measured_nanos / 4;
 
-    rd_kafka_t *admin = client(RD_KAFKA_PRODUCER, "allow.auto.create.topics", "false", NULL);
+    rd_kafka_t *admin = client(RD_KAFKA_PRODUCER, "allow.auto.create.topics", "false", nullptr);
     rd_kafka_queue_t *queue = rd_kafka_queue_new(admin);
     int fills = !strcmp(args[1], "fill");
     int reads_old = !strcmp(args[1], "old");

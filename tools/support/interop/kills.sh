@@ -39,7 +39,7 @@ build_client() {
             local libraries=(-lm -lz -ldl -lpthread -lrt)
             build_librdkafka "$librdkafka"
             if grep -q -e -lzstd "$librdkafka/Makefile.config"; then libraries+=(-lzstd); fi
-            cc "-I$librdkafka/src" -o "$work/librdkafka" "$2/librdkafka.c" "$librdkafka/src/librdkafka.a" "${libraries[@]}"
+            cc -std=gnu23 "-I$librdkafka/src" -o "$work/librdkafka" "$2/librdkafka.c" "$librdkafka/src/librdkafka.a" "${libraries[@]}"
             ;;
         franz-go)
             command -v go >/dev/null || refuse "no go"

@@ -59,10 +59,10 @@ static void work(rd_kafka_share_t *consumer, rd_kafka_message_t *record) {
 int main(int count, char **args) {
     if (count != 3)
         fail("usage: librdkafka BROKERS QUEUE");
-    setvbuf(stdout, NULL, _IOLBF, 0);
+    setvbuf(stdout, nullptr, _IOLBF, 0);
     rd_kafka_share_t *consumer = subscribe(args[1], args[2]);
     for (;;) {
-        rd_kafka_messages_t *records = NULL;
+        rd_kafka_messages_t *records = nullptr;
         rd_kafka_error_t *error = rd_kafka_share_poll(consumer, 1000, &records);
         if (error) {
             if (rd_kafka_error_is_fatal(error))
