@@ -15,7 +15,7 @@ source tools/support/interop/mirror-maker/page.sh
 
 name=connect
 page=docs/develop/connect.md
-debezium=3.7.1.Final
+debezium=3.8.0.Final
 results=$PWD/target/connect
 downloads=$PWD/target/debezium
 thalweg=${THALWEG:-target/debug/thalweg}

@@ -3,7 +3,7 @@
 #
 #   tools/support/interop/migrate.sh                          each release; other clients read after the last release
 #   RELEASES=3.9.2 tools/support/interop/migrate.sh           only these releases; SECURED names the release with SASL and TLS
-#   RELEASES=4.3.1x3 tools/support/interop/migrate.sh         three brokers with faults, and the way back of docs/migrate/way-back.md
+#   RELEASES=4.4.0x3 tools/support/interop/migrate.sh         three brokers with faults, and the way back of docs/migrate/way-back.md
 #   CLIENTS='kcat sarama' tools/support/interop/migrate.sh    only these other clients, or `none`
 #   THALWEG=PATH tools/support/interop/migrate.sh             this binary instead of a new build
 #
@@ -17,7 +17,7 @@ source tools/support/interop/migrate/faults.sh
 source tools/support/interop/migrate/readers.sh
 
 page=docs/migrate/from-kafka.md logs=$PWD/target/migrate thalweg=$(realpath "$thalweg")
-read -r -a releases <<<"${RELEASES:-2.8.2 3.9.2 4.3.1 4.3.1x3}"
+read -r -a releases <<<"${RELEASES:-2.8.2 3.9.2 4.4.0 4.4.0x3}"
 copier='' applications=''
 # Commands find our broker through a context, and through nothing of the user's.
 export XDG_CONFIG_HOME=$work/config

@@ -5,22 +5,22 @@ kafka_reference=4.4.0
 
 # Sets kafka_version and kafka_jars; else says in `missing` what is not there.
 fetch_kafka() {
-    local tool profiles=() pom=tools/support/interop/dump-tool/pom.xml
+    local tool pom=tools/support/interop/dump-tool/pom.xml
     for tool in java javac mvn; do
         command -v "$tool" >/dev/null || { missing="no $tool"; return 1; }
     done
     kafka_version=${KAFKA_VERSION:-$(sed -n 's|.*<kafka.version>\(.*\)</kafka.version>.*|\1|p' "$pom")}
     kafka_jars=$PWD/target/dump-tool/kafka-$kafka_version
-    # No comparison needs MirrorMaker or a connector.
-    [ "$kafka_version" = "$kafka_reference" ] || profiles=(-Pconnect)
     # Kafka 2 and 3 bring loggers that would compete with slf4j-simple.
-    fetch_jars "$pom" "$kafka_jars" "${profiles[@]}" "-Dkafka.version=$kafka_version" -DexcludeArtifactIds=slf4j-reload4j,slf4j-log4j12
+    fetch_jars "$pom" "$kafka_jars" "-Dkafka.version=$kafka_version" -DexcludeArtifactIds=slf4j-reload4j,slf4j-log4j12
 }
 
 # fetch_jars <pom> <folder> <options of Maven>...: does nothing if the folder has the dependencies of this pom already.
 fetch_jars() {
     cmp -s "$1" "$2/.complete" && return 0
     mkdir -p "$2"
+    # The jars of other versions would stay on the class path.
+    rm -f "$2"/*.jar
     if ! mvn --quiet --batch-mode --file "$1" "${@:3}" dependency:copy-dependencies -DincludeScope=runtime \
         "-DoutputDirectory=$2" >"$2/maven.txt" 2>&1; then
         missing="nothing fetched: Maven failed, see $2/maven.txt"

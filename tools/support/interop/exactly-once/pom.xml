@@ -10,6 +10,7 @@
   <packaging>pom</packaging>
 
   <properties>
+    <!-- The newest series for which the connector is released. -->
     <flink.version>2.2.1</flink.version>
   </properties>
 
@@ -32,7 +33,12 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>1.7.36</version>
+      <version>2.0.20</version>
+    </dependency>
+    <dependency><!-- Kafka would bring version 1, which finds no logger of version 2. -->
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>
