@@ -93,7 +93,7 @@ check_shell() {
 check_python() {
     local bin=$tools/python/bin file folder in_folder example mypy
     local -A folders
-    command -v python3 >/dev/null || cannot_have "ruff and mypy" "install Python 3.11 or later, with its module venv"
+    command -v python3 >/dev/null || cannot_have "ruff and mypy" "install Python 3.15 or later, with its module venv"
     provide "$tools/python" scripts/lint/requirements.txt install_python_tools
     check "ruff check" "$bin/ruff" check --quiet --no-cache --config scripts/lint/ruff.toml "${python[@]}"
     check "ruff format" "$bin/ruff" format --quiet --no-cache --config scripts/lint/ruff.toml --diff "${python[@]}"
@@ -117,7 +117,7 @@ check_python() {
 
 check_javascript() {
     local modules=$tools/node/node_modules tsc example
-    command -v npm >/dev/null || cannot_have "eslint and tsc" "install Node 20.19 or later, with npm"
+    command -v npm >/dev/null || cannot_have "eslint and tsc" "install Node 26 or later, with npm"
     provide "$tools/node" scripts/lint/package-lock.json install_node_tools
     # The configuration must lie beside the modules that it imports.
     cat >"$tools/node/eslint.config.mjs" <<'END'
@@ -132,10 +132,10 @@ export default [
 END
     check eslint "$modules/.bin/eslint" --config "$tools/node/eslint.config.mjs" --max-warnings 0 \
         "${browser[@]}" "${node[@]}" "${node_example[@]}"
-    tsc=("$modules/.bin/tsc" --ignoreConfig --noEmit --allowJs --checkJs --strict --skipLibCheck --target es2022
+    tsc=("$modules/.bin/tsc" --ignoreConfig --noEmit --allowJs --checkJs --strict --skipLibCheck --target es2025
         --module preserve --moduleDetection force)
-    [ ${#browser[@]} = 0 ] || check tsc "${tsc[@]}" --lib es2022,dom "${browser[@]}"
-    tsc+=(--lib es2022 --typeRoots "$modules/@types" --types node)
+    [ ${#browser[@]} = 0 ] || check tsc "${tsc[@]}" --lib es2025,dom "${browser[@]}"
+    tsc+=(--lib es2025 --typeRoots "$modules/@types" --types node)
     [ ${#node[@]} = 0 ] || check tsc "${tsc[@]}" "${node[@]}"
     example=$(scripts/examples/prepare.sh node)
     check tsc "${tsc[@]}" "$example"/*.mjs
@@ -143,8 +143,8 @@ END
 
 check_java() {
     local project example
-    if ! command -v mvn >/dev/null || ! javac --release 17 --version >/dev/null 2>&1; then
-        echo "lint: did not run javac in examples/: install Maven, and a JDK 17 or later"
+    if ! command -v mvn >/dev/null || ! javac --release 25 --version >/dev/null 2>&1; then
+        echo "lint: did not run javac in examples/: install Maven 3.10, and a JDK 25 or later"
         java=()
         return
     fi

@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Compare the tag with the workspace's version
@@ -23,6 +23,9 @@ jobs:
           rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
           rustup toolchain install "$rust" --profile minimal --target x86_64-unknown-linux-musl,aarch64-unknown-linux-musl
           rustup default "$rust"
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - name: Build the packages
         run: |
           packaging/package.sh x86_64-unknown-linux-musl

@@ -71,7 +71,7 @@ class Figures:
     remarks: list[str]
 
     @classmethod
-    def parse(cls, text: str) -> "Figures":
+    def parse(cls, text: str) -> Figures:
         """Tables with the same headings are one table, and a remark appears once."""
         tables: dict[tuple[str, ...], Table] = {}
         remarks: list[str] = []

@@ -31,7 +31,7 @@ Version: {version}
 Summary: A Kafka-compatible broker, with a pytest fixture
 License: Apache-2.0
 Classifier: Framework :: Pytest
-Requires-Python: >=3.9
+Requires-Python: >=3.15
 """
 WHEEL = "Wheel-Version: 1.0\nGenerator: thalweg\nRoot-Is-Purelib: false\n"
 ENTRY_POINTS = "[pytest11]\nthalweg.pytest_plugin = thalweg.pytest_plugin\n"

@@ -29,7 +29,7 @@ def axe_script() -> str:
     installed = folder / "installed"
     if not installed.exists() or installed.read_text() != lock:
         if shutil.which("npm") is None:
-            raise Failure("found no npm, which installs axe-core; install Node 20 or later")
+            raise Failure("found no npm, which installs axe-core; install Node 26 or later")
         folder.mkdir(exist_ok=True)
         for name in ("package.json", "package-lock.json"):
             shutil.copy(FOLDER / name, folder)

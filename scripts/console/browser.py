@@ -14,9 +14,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 WAIT_MAX_S = 60
 
@@ -60,7 +58,7 @@ class Refused(Failure):
     """Chromium has refused a command, as it does while a page is being replaced."""
 
 
-def wait_for(description: str, check: Callable[[], T | None]) -> T:
+def wait_for[T](description: str, check: Callable[[], T | None]) -> T:
     """Calls `check` until it returns a true value."""
     deadline = time.monotonic() + WAIT_MAX_S
     while not (found := check()):
@@ -71,7 +69,7 @@ def wait_for(description: str, check: Callable[[], T | None]) -> T:
 
 
 @contextmanager
-def chromium() -> Iterator["Browser"]:
+def chromium() -> Iterator[Browser]:
     """Starts the program in CHROMIUM, or a Chromium on PATH, with an empty profile."""
     names = [os.environ.get("CHROMIUM", "chromium"), "chromium-browser", "google-chrome"]
     program = next(filter(None, map(shutil.which, names)), None)
@@ -93,7 +91,7 @@ def chromium() -> Iterator["Browser"]:
 class Browser:
     """One tab. `problems` collects its script errors, policy violations and failed requests."""
 
-    def __init__(self, process: "subprocess.Popen[bytes]") -> None:
+    def __init__(self, process: subprocess.Popen[bytes]) -> None:
         assert process.stdin and process.stdout
         self.problems: list[str] = []
         # The path of a proxy, which `path` leaves out.

@@ -27,7 +27,7 @@ BROKER_OPTIONS = [
 class Server:
     """A running command, and the JSON line with which it has announced itself."""
 
-    process: "subprocess.Popen[bytes]"
+    process: subprocess.Popen[bytes]
     ready: Any
 
 

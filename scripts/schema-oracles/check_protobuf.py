@@ -177,7 +177,7 @@ def differences(written: Any, read: Any) -> set[str]:
         elif len(before) != len(after):
             found.add(source.full_name)
         elif value_field(source).message_type and value_field(target).message_type:
-            found = found.union(*map(differences, before, after))
+            found = found.union(*map(differences, before, after, strict=True))
         elif [as_bytes(it) for it in before] != [as_bytes(it) for it in after]:
             found.add(source.full_name)
     return found

@@ -19,7 +19,7 @@ type usage struct {
 
 func (b *bench) usage() usage {
 	now := usage{at: time.Now(), client: cpuTime(os.Getpid())}
-	for _, field := range strings.Fields(b.text("pids")) {
+	for field := range strings.FieldsSeq(b.text("pids")) {
 		pid, err := strconv.Atoi(field)
 		check("read the setting pids", err)
 		now.servers += cpuTime(pid)

@@ -1,7 +1,5 @@
 """Runs `thalweg serve --temporary` as a child process."""
 
-from __future__ import annotations
-
 import json
 import os
 import selectors

@@ -6,7 +6,7 @@
 #   tools/support/interop/diff.sh --replay    replays those transcripts again, without Kafka
 #   tools/support/interop/diff.sh --write     records the sample anew, which `make test` replays
 #
-# BROKER_TESTS names a built test program of broker/tests, instead of a new build. Needs Java, Maven and Python 3.11.
+# BROKER_TESTS names a built test program of broker/tests, instead of a new build. Needs Java, Maven and Python 3.15.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 NO_BUILD=1 source tools/support/interop/oracle/releases.sh

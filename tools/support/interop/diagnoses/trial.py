@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from kafka import KafkaAdminClient  # type: ignore[import-not-found, unused-ignore]
+from kafka import KafkaAdminClient  # type: ignore[import-untyped, unused-ignore]
 from recording import Recording
 from traffic import PARTITIONS, Traffic
 from verdicts import Judge, describe

@@ -20,7 +20,7 @@ class Field:
     versions: range
     default: Any
     is_tagged: bool
-    fields: list["Field"] = field(default_factory=list)
+    fields: list[Field] = field(default_factory=list)
 
 
 @dataclass

@@ -5,7 +5,7 @@ import java.util.concurrent.CompletableFuture;
 public final class Shop {
     static volatile boolean stopping;
 
-    public static void main(String[] arguments) throws Exception {
+    static void main(String[] arguments) throws Exception {
         // After SIGTERM, the JVM runs only until its hooks have ended.
         var stopped = new CompletableFuture<Void>();
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {

@@ -19,7 +19,7 @@ import org.springframework.util.backoff.FixedBackOff;
 
 @SpringBootApplication
 public class Shop {
-    public static void main(String[] arguments) {
+    static void main(String[] arguments) {
         SpringApplication.run(Shop.class, arguments);
     }
 
