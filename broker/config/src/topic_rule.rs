@@ -14,11 +14,14 @@
 use std::fmt;
 
 use thalweg_protocol::TopicName;
+use thalweg_protocol::streams::is_repartition_name;
 use thalweg_units::{ByteSize, Millis};
 
 use super::setting::Raw;
 use super::topic::{TOPIC_KEYS, TopicConfig, TopicKey};
-use super::topic_values::{CleanupPolicy, SettingType, SettingUnit};
+use super::topic_values::{
+    CleanupPolicy, Durability, SettingType, SettingUnit, StoredCompression, TimestampType,
+};
 
 const SPACE_LIMIT: &str = "space_limit";
 const PARTITIONS_MAX: &str = "partitions.max";
@@ -233,15 +236,39 @@ impl SpaceLimit {
 }
 
 impl SettingBound {
-    /// This bound, and the bound that it implies for a topic with these settings: a compacted topic
-    /// also closes its segments after half of `max.compaction.lag.ms`.
-    pub fn with_implied(self, config: &TopicConfig) -> Vec<Self> {
-        let mut bounds = vec![self];
+    /// The bounds that this bound puts on the topic with this name and these settings. They are
+    /// none if its setting does not apply there. A compacted topic also closes its segments after
+    /// half of `max.compaction.lag.ms`, which implies a second bound.
+    pub fn for_topic(self, name: &str, config: &TopicConfig) -> Vec<Self> {
+        let mut bounds = Vec::from_iter(self.applies_to(name, config).then_some(self));
         if self.key == "segment.ms" && !self.is_max && config.cleanup_policy.compacts() {
             let value = self.value.saturating_mul(2);
             bounds.push(Self { key: "max.compaction.lag.ms", value, ..self });
         }
         bounds
+    }
+
+    fn applies_to(self, name: &str, config: &TopicConfig) -> bool {
+        let policy = config.cleanup_policy;
+        // Streams deletes each record that it has processed, and a retention would delete the rest.
+        let is_emptied_by_streams = policy == CleanupPolicy::Delete && is_repartition_name(name);
+        let has_retention = policy != CleanupPolicy::Compact && !is_emptied_by_streams;
+        match self.key {
+            "retention.bytes" | "retention.ms" => has_retention,
+            "local.retention.bytes" | "local.retention.ms" => {
+                has_retention && config.remote_storage_enable
+            }
+            "delete.retention.ms" | "max.compaction.lag.ms" | "min.compaction.lag.ms" => {
+                policy.compacts()
+            }
+            "message.timestamp.after.max.ms" | "message.timestamp.before.max.ms" => {
+                config.message_timestamp_type == TimestampType::CreateTime
+            }
+            "compression.gzip.level" => config.compression_type == StoredCompression::Gzip,
+            "compression.zstd.level" => config.compression_type == StoredCompression::Zstd,
+            "flush.ms" => config.durability == Durability::Replicated,
+            _ => true,
+        }
     }
 
     /// The value in force of the bounded setting. No limit counts as [`i64::MAX`].
@@ -320,6 +347,51 @@ mod tests {
             "segment.bytes.min.a=1d",
         ] {
             assert!(matches!(rule(text), Err(TopicRuleError::Value(_))), "{text}");
+        }
+    }
+
+    #[test]
+    fn bound_applies_only_where_its_setting_has_an_effect() {
+        const COMPACT: (&str, &str) = ("cleanup.policy", "compact");
+        const BOTH: (&str, &str) = ("cleanup.policy", "compact,delete");
+        const DELETE: (&str, &str) = ("cleanup.policy", "delete");
+        const TIERED: (&str, &str) = ("remote.storage.enable", "true");
+        for (key, name, entry, applies) in [
+            ("retention.ms", "t", COMPACT, false),
+            ("retention.bytes", "t", COMPACT, false),
+            ("retention.ms", "t", BOTH, true),
+            ("retention.ms", "app-a-repartition", DELETE, false),
+            ("retention.bytes", "app-a-subscription-response-topic", DELETE, false),
+            ("retention.ms", "app-a-repartition", ("cleanup.policy", ""), true),
+            ("segment.bytes", "app-a-repartition", DELETE, true),
+            ("local.retention.ms", "t", DELETE, false),
+            ("local.retention.ms", "t", TIERED, true),
+            ("local.retention.bytes", "app-a-repartition", TIERED, false),
+            ("delete.retention.ms", "t", DELETE, false),
+            ("min.compaction.lag.ms", "t", BOTH, true),
+            ("max.compaction.lag.ms", "t", COMPACT, true),
+            ("message.timestamp.after.max.ms", "t", DELETE, true),
+            (
+                "message.timestamp.after.max.ms",
+                "t",
+                ("message.timestamp.type", "LogAppendTime"),
+                false,
+            ),
+            ("compression.gzip.level", "t", ("compression.type", "gzip"), true),
+            ("compression.zstd.level", "t", ("compression.type", "gzip"), false),
+            ("flush.ms", "t", DELETE, false),
+            ("flush.ms", "t", ("durability", "replicated"), true),
+        ] {
+            let value = if key == "segment.bytes" { 99 } else { 9 };
+            let demand = rule(&format!("{key}.max.*={value}")).unwrap().demand;
+            let RuleDemand::Setting(bound) = demand else { panic!("{key}") };
+            let own = TopicOverrides::from_entries([entry]).unwrap();
+            let config = TopicConfig::resolve(&TopicOverrides::new(), &own);
+            assert_eq!(
+                !bound.for_topic(name, &config).is_empty(),
+                applies,
+                "{key} {name} {entry:?}"
+            );
         }
     }
 

@@ -90,7 +90,7 @@ impl RuleDifference {
         let defaults = self.defaults.iter().map(|(key, value)| (key.as_str(), value.as_str()));
         let defaults = Defaults::from_entries(defaults).topics;
         let config = TopicConfig::resolve(&defaults, &topic.wanted.configs);
-        bound.with_implied(&config).into_iter().find_map(|bound| {
+        bound.for_topic(&topic.topic, &config).into_iter().find_map(|bound| {
             let is_set = topic.changed_configs().iter().any(|(key, _)| key == bound.key);
             let has_default =
                 self.defaults.keys().any(|name| Defaults::topic_key(name) == Some(bound.key));

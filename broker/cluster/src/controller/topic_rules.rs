@@ -55,7 +55,8 @@ pub(crate) fn breaches(
                     found: format!("{}={}", bound.key, bound.show(value)),
                 })
             };
-            bound.with_implied(&config).into_iter().filter_map(breach).collect()
+            let bounds = bound.for_topic(topic.public_name().as_str(), &config);
+            bounds.into_iter().filter_map(breach).collect()
         }
     }
 }

@@ -53,6 +53,7 @@ pub(super) const TRUST_MANAGER: &str = "ssl.trustmanager.algorithm";
 
 pub(super) const CLASS: &str =
     "names a Java class, which Thalweg cannot run: remove it only if its checks are not needed";
+const POLICY: &str = "names a Java class, which Thalweg cannot run: remove it, and replace its checks by rules for topics, such as `thalweg cluster set 'retention.ms.max.*=30d' 'replicas.min.*=3'`";
 const INLINE: &str = "has PEM text inline: save the text in a file, and name that in ssl.keystore.location or ssl.truststore.location";
 
 /// A restriction without a counterpart.
@@ -72,9 +73,9 @@ const fn row(
 }
 
 const UNSUPPORTED: &[Restriction] = &[
-    row("alter.config.policy.class.name", &[], CLASS),
+    row("alter.config.policy.class.name", &[], POLICY),
     row("authorizer.class.name", AUTHORIZERS, CLASS),
-    row("create.topic.policy.class.name", &[], CLASS),
+    row("create.topic.policy.class.name", &[], POLICY),
     row(
         "principal.builder.class",
         &["org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"],
