@@ -64,6 +64,8 @@ impl BackendFailure {
                 StoreErrorKind::Denied
             }
             (404, _) => StoreErrorKind::Missing,
+            // S3 has not judged the condition, because another write overlapped.
+            (409, "ConditionalRequestConflict") => StoreErrorKind::Failed,
             (409 | 412, _) => StoreErrorKind::Conflict,
             (416, _) => StoreErrorKind::Short,
             (408, _) | (_, "RequestTimeout") => StoreErrorKind::TimedOut,

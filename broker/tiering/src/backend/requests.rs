@@ -177,18 +177,24 @@ impl Address {
     }
 
     /// A file system cannot compare and rename at once, so conditional writers exclude each other
-    /// with a lock.
+    /// with a lock on the file that they replace. NFS shows a lock to other machines only if it is
+    /// on a file that is open for writing.
     async fn replace_file(
         &self,
         root: std::path::PathBuf,
         bytes: Bytes,
         expected: ObjectVersion,
     ) -> Result<ObjectVersion, BackendFailure> {
+        let path = root.join(self.path.as_ref());
         let lock = move || -> io::Result<File> {
-            let folder = File::open(root)?;
-            folder.lock().map(|()| folder)
+            let file = File::options().write(true).open(path)?;
+            file.lock().map(|()| file)
         };
-        let _lock = blocking(|| lock().map_err(|error| BackendFailure::from(&error))).await?;
+        let failure = |error: io::Error| match error.kind() {
+            io::ErrorKind::NotFound => BackendFailure::new(StoreErrorKind::Missing, ""),
+            _ => BackendFailure::from(&error),
+        };
+        let _lock = blocking(move || lock().map_err(failure)).await?;
         if version_of(&self.store.head(&self.path).await?) != expected {
             return Err(BackendFailure::new(StoreErrorKind::Conflict, ""));
         }

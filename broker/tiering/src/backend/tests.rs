@@ -120,6 +120,7 @@ fn archives_and_keys_are_named() {
         (403, "InvalidObjectState", StoreErrorKind::Archived),
         (409, "BlobArchived", StoreErrorKind::Archived),
         (400, "KMS.DisabledException", StoreErrorKind::KeyUnusable),
+        (409, "ConditionalRequestConflict", StoreErrorKind::Failed),
         (409, "BlobImmutableDueToPolicy", StoreErrorKind::Denied),
     ] {
         let body = format!("<Error><Code>{code}</Code></Error>");

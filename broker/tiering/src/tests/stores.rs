@@ -264,6 +264,22 @@ async fn refused_deletion_within_a_batch_names_its_cause() {
     store.delete("missing").await.unwrap();
 }
 
+/// On NFS, another machine sees only this lock, and no lock on a folder.
+#[tokio::test]
+async fn replacement_waits_for_the_lock_on_its_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let url = format!("file://{}", folder.path().display());
+    let store = Backend::open(&StoreOptions { url, ..StoreOptions::default() }).unwrap();
+    let first = store.put("a/x", "first".into(), Condition::Absent).await.unwrap();
+    let other_writer = std::fs::File::open(folder.path().join("a/x")).unwrap();
+    other_writer.lock().unwrap();
+    let mut late = store.put("a/x", "late".into(), Condition::Unchanged(first));
+    assert!(tokio::time::timeout(Duration::from_millis(300), &mut late).await.is_err());
+    store.put("a/x", "of the other writer".into(), Condition::Always).await.unwrap();
+    drop(other_writer);
+    assert_eq!(late.await.unwrap_err().cause, StoreErrorKind::Conflict);
+}
+
 #[tokio::test]
 async fn google_compares_generations() {
     let key = r#"{"private_key":"","private_key_id":"","client_email":"","disable_oauth":true}"#;
