@@ -10,6 +10,7 @@ cd "$(dirname "$0")/.."
 source packaging/image/engine.sh
 
 engine=$(find_engine docker podman buildah)
+# The module for Node reads the tag as a version of Confluent's image, and expects ZooKeeper below 8.0.0.
 "$engine" build --build-arg "THALWEG=${1:-thalweg:latest}" ${BASE:+--build-arg "BASE=$BASE"} \
-    --tag thalweg-testcontainers:latest deploy/testcontainers
-echo "image: built thalweg-testcontainers:latest with $engine"
+    --tag thalweg-testcontainers:latest --tag thalweg-testcontainers:8.0.0 deploy/testcontainers
+echo "image: built thalweg-testcontainers:latest and :8.0.0 with $engine"
