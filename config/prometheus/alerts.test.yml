@@ -312,11 +312,9 @@ tests:
         exp_alerts:
           - exp_labels:
               severity: page
-              directory: /data
-              instance: one
               job: thalweg
             exp_annotations:
-              summary: 'Topics take no records because of /data on one.'
+              summary: 'Topics are stopped, and take no records.'
               description: '`thalweg cluster check` names the flood or the limit of bytes.'
 
   - name: ThalwegSpaceLimitNear is silent
@@ -474,11 +472,11 @@ tests:
   - name: ThalwegProduceSlow rings
     interval: 1m
     input_series:
-      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="native",request="produce",le="0.005"}'
+      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="kafka",request="Produce",le="0.005"}'
         values: '0+90x120'
-      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="native",request="produce",le="1"}'
+      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="kafka",request="Produce",le="1"}'
         values: '0+100x120'
-      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="native",request="produce",le="+Inf"}'
+      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="kafka",request="Produce",le="+Inf"}'
         values: '0+100x120'
     alert_rule_test:
       - eval_time: 90m
@@ -543,7 +541,7 @@ tests:
   - name: ThalwegErrors rings
     interval: 1m
     input_series:
-      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="native",request="produce",code="StorageFull"}'
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="native",request="produce",code="NotEnoughReplicas"}'
         values: '0+5x120'
       - series: 'thalweg_requests_total{job="thalweg",instance="one",door="native",request="produce"}'
         values: '0+100x120'

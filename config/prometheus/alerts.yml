@@ -71,7 +71,9 @@ groups:
           description: 'Retention and compaction are off until the settings are checked.'
 
       - alert: ThalwegDiskLow
-        expr: '(thalweg_log_directory_free_bytes - thalweg_log_directory_free_min_bytes) / thalweg_log_directory_size_bytes < 0.1'
+        # A flood fills the disks of all its replicas, and has its own alert. So has a disk that is full. A stop that no limit
+        # explains is a flood.
+        expr: '(thalweg_log_directory_free_bytes - thalweg_log_directory_free_min_bytes) / thalweg_log_directory_size_bytes < 0.1 unless on (job, instance, directory) thalweg_log_directory_state{state="read_only"} == 1 unless on (job) (thalweg_space_stops > 0 unless on (job, instance, directory) thalweg_space_limit_ratio >= 0.95)'
         for: 5m
         labels:
           severity: ticket
@@ -80,7 +82,7 @@ groups:
           description: '{{ $value | humanizePercentage }} are left before it takes no writes. `thalweg cluster disks` shows what fills it.'
 
       - alert: ThalwegDiskFillsSoon
-        expr: 'thalweg_log_directory_full_in_seconds > 0'
+        expr: 'thalweg_log_directory_full_in_seconds > 0 unless on (job) (thalweg_space_stops > 0 unless on (job, instance, directory) thalweg_space_limit_ratio >= 0.95)'
         for: 2m
         labels:
           severity: ticket
@@ -89,16 +91,17 @@ groups:
           description: '`thalweg cluster check` names the topics that grow.'
 
       - alert: ThalwegTopicStopped
-        expr: 'thalweg_space_stops > 0'
+        # One alert for the cluster, because each disk with a replica may have the stop.
+        expr: 'max by (job) (thalweg_space_stops) > 0'
         for: 1m
         labels:
           severity: page
         annotations:
-          summary: 'Topics take no records because of {{ $labels.directory }} on {{ $labels.instance }}.'
+          summary: 'Topics are stopped, and take no records.'
           description: '`thalweg cluster check` names the flood or the limit of bytes.'
 
       - alert: ThalwegSpaceLimitNear
-        expr: 'thalweg_space_limit_ratio > 0.9'
+        expr: 'thalweg_space_limit_ratio > 0.9 unless on (job, pattern) (thalweg_space_limit_ratio >= 0.95 and on (job, instance, directory) thalweg_space_stops > 0)'
         for: 5m
         labels:
           severity: ticket
@@ -139,7 +142,7 @@ groups:
           description: 'This is a defect of the broker. Its log names the affected partition, shard or request.'
 
       - alert: ThalwegProduceSlow
-        expr: 'histogram_quantile(0.99, sum by (job, instance, le) (rate(thalweg_request_seconds_bucket{request="produce"}[5m]))) > 0.5'
+        expr: 'histogram_quantile(0.99, sum by (job, instance, le) (rate(thalweg_request_seconds_bucket{request=~"produce|Produce"}[5m]))) > 0.5'
         for: 10m
         labels:
           severity: ticket
@@ -157,7 +160,8 @@ groups:
           description: '99 of 100 syncs take up to {{ $value | humanizeDuration }}.'
 
       - alert: ThalwegErrors
-        expr: 'sum by (job, instance) (rate(thalweg_request_errors_total{code=~"Internal|TimedOut|OutcomeUnknown|Overloaded|NotEnoughReplicas|NotEnoughReplicasAfterAppend|Corrupt|StorageFull|StorageOffline"}[5m])) > 0.01 * sum by (job, instance) (rate(thalweg_requests_total[5m]))'
+        # Without StorageFull, because a stop and a full disk have their own alerts.
+        expr: 'sum by (job, instance) (rate(thalweg_request_errors_total{code=~"Internal|TimedOut|OutcomeUnknown|Overloaded|NotEnoughReplicas|NotEnoughReplicasAfterAppend|Corrupt|StorageOffline"}[5m])) > 0.01 * sum by (job, instance) (rate(thalweg_requests_total[5m]))'
         for: 5m
         labels:
           severity: ticket
@@ -277,7 +281,7 @@ groups:
           description: '`thalweg cluster check` names the settings and the brokers.'
 
       - alert: ThalwegBalancerBlocked
-        expr: 'max by (job) (thalweg_balancer_obstacles) > 0'
+        expr: 'max by (job) (thalweg_balancer_obstacles) > 0 unless on (job) (thalweg_space_stops > 0 unless on (job, instance, directory) thalweg_space_limit_ratio >= 0.95)'
         for: 15m
         labels:
           severity: ticket
