@@ -46,7 +46,7 @@ use thalweg_protocol::{
 
 pub use access::{AccessListing, AlteredAccess, BrokerSecurity, RotatedPassword};
 pub use backup::{BatchPosition, StoredBatches};
-pub use clients::{ClientListing, ClientQuery, ClientUsage, ListedClient};
+pub use clients::{ClientListing, ClientQuery, ClientRefusal, ClientUsage, ListedClient};
 pub use cluster::{LeaderChoice, OfflineReplica};
 pub use copied_offsets::CopiedOffset;
 pub use disk_moves::{DiskDrain, DiskMove, DiskMoves};

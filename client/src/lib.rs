@@ -131,7 +131,7 @@ pub use admin::{
     TopicLimits, TopicListing, TransactionListing, TrashedTopic, UnfinishedJob, VoterChoice,
 };
 pub use admin::{BrokerDiagnostics, DiskContent, TopicSpace};
-pub use admin::{ClientListing, ClientQuery, ClientUsage, ListedClient};
+pub use admin::{ClientListing, ClientQuery, ClientRefusal, ClientUsage, ListedClient};
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;
 pub use client::Client;

@@ -7,7 +7,7 @@ use thalweg_command::runtime::runtime;
 use thalweg_command::table::Table;
 use thalweg_operations::clients::{self, ClientOrder, ClientSelection, Grouping, ShownClient};
 use thalweg_operations::failure::Failure;
-use thalweg_operations::values;
+use thalweg_operations::values::{self, printable};
 
 use crate::complete;
 use crate::connect::Connect;
@@ -31,7 +31,7 @@ pub(crate) struct ClientListArgs {
     /// Only the clients of this user
     #[arg(value_name = "USER")]
     name: Option<String>,
-    /// Only the writers and readers of this topic, with their bytes in it
+    /// Only the clients that use this topic or were refused it, with their bytes in it
     #[arg(long, value_name = "NAME", add = ArgValueCandidates::new(complete::topics))]
     topic: Option<String>,
     /// Only the clients that still use a former password
@@ -69,6 +69,14 @@ impl ClientListArgs {
             console.json(&list.clients)?;
         } else if count > 0 {
             console.table(&table(&list.clients, by))?;
+            for client in &list.clients {
+                let names = [&client.client_id, &client.user, &client.address, &client.library];
+                let name = names.into_iter().find(|name| !name.is_empty());
+                for refusal in &client.refusals {
+                    let name = printable(name.map_or("a client", String::as_str));
+                    console.line(&format!("{name} was {}", refusal.with_reason()))?;
+                }
+            }
             console.flush()?;
             if list.clients.len() < count {
                 let rest = values::count(count - list.clients.len(), "further row");

@@ -138,6 +138,7 @@ pub(crate) fn check(
         result.warnings.extend(racks::warnings(image, shows));
         result.warnings.extend(namesakes::warnings(image, shows));
         result.problems.extend(limits::stopped_topics(image, shows));
+        check.name_stopped_producers(&mut result);
         result.warnings.extend(limits::broken_rules(image, shows));
     }
     result
@@ -195,7 +196,10 @@ impl Check<'_> {
     fn own_problems(&self, result: &mut CheckResult) {
         for (broker, problems) in &self.contact.problems {
             let is_about = |problem: &Problem| problem.broker == Some(*broker);
-            for own in problems.iter().filter(|own| !own.is(ProblemKind::NotReady)) {
+            let is_entry = |own: &&OwnProblem| {
+                !own.is(ProblemKind::NotReady) && !own.is(ProblemKind::TopicStopped)
+            };
+            for own in problems.iter().filter(is_entry) {
                 result.add(self.own_problem(*broker, own));
             }
             // A broker with a problem is often not ready, too, which would say nothing new.
@@ -203,6 +207,22 @@ impl Check<'_> {
                 && let Some(own) = problems.iter().find(|own| own.is(ProblemKind::NotReady))
             {
                 result.add(self.own_problem(*broker, own));
+            }
+        }
+    }
+
+    /// Adds a refused producer to the entry of each stop, so that a stop has only one entry.
+    fn name_stopped_producers(&self, result: &mut CheckResult) {
+        for stop in result.problems.iter_mut().filter(|it| it.is(ProblemKind::TopicStopped)) {
+            let is_shown = |partition: &TopicPartition| {
+                let topic = self.image.topic(partition.topic);
+                topic.is_some_and(|topic| stop.topics.iter().any(|it| it == topic.name.as_str()))
+            };
+            let is_of_stop = |own: &&OwnProblem| {
+                own.is(ProblemKind::TopicStopped) && own.partitions.iter().any(is_shown)
+            };
+            if let Some(own) = self.contact.problems.values().flatten().find(is_of_stop) {
+                stop.message = format!("{}; {}", stop.message, own.detail);
             }
         }
     }
@@ -220,7 +240,10 @@ impl Check<'_> {
             |topic: &Topic| !topic.internal && !(self.shows)(topic.public_name().as_str());
         let mut named =
             self.image.topics().filter(|topic| own.detail.contains(topic.name.as_str()));
-        let detail = if named.any(|topic| is_hidden(topic)) { "" } else { own.detail.as_str() };
+        // A refused request may name a topic that does not exist, so only a right on all will do.
+        let may_name_any = own.is(ProblemKind::RequestsRefused) && !(self.shows)("*");
+        let is_withheld = may_name_any || named.any(|topic| is_hidden(topic));
+        let detail = if is_withheld { "" } else { own.detail.as_str() };
         let message = match (partitions.is_empty(), detail) {
             (true, "") => own.summary.clone(),
             (true, _) => format!("{}: {detail}", own.summary),

@@ -181,6 +181,11 @@ kinds! {
         "change the topic's setting with `thalweg topic alter`, or correct the producer; some producers split a \
          large batch and succeed, so send only the records again that have failed in the producer; this entry \
          ends five minutes after the last refusal";
+    /// Clients were repeatedly refused: for a missing right, the automatic creation of a topic, or
+    /// a write that no retry helps.
+    RequestsRefused = "requests-refused", Warning, [],
+        "`thalweg client list` shows each refused client with its reason: grant the right, create the topic, or \
+         correct the client; this entry ends five minutes after the last refusal";
     /// Topics break a rule of the cluster, and go on working.
     RuleBroken = "rule-broken", Warning, [],
         "change the topics with `thalweg topic alter`, or the rule with `thalweg cluster set`";

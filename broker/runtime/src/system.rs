@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use nix::sys::socket::setsockopt;
 use nix::{libc, setsockopt_impl, sockopt_impl};
+use rustix::event::PollFlags;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustix::time::ClockId;
 use socket2::SockRef;
@@ -22,6 +23,12 @@ pub(crate) const BOOT_CLOCK: ClockId = cfg_select! {
 pub(crate) const MORE_FOLLOWS: libc::c_int = cfg_select! {
     target_os = "linux" => { libc::MSG_MORE | libc::MSG_NOSIGNAL }
     _ => { 0 }
+};
+
+/// The events of a socket whose peer has closed it, even while unread bytes are left.
+pub(crate) const PEER_CLOSED: PollFlags = cfg_select! {
+    target_os = "linux" => { PollFlags::HUP.union(PollFlags::RDHUP) }
+    _ => { PollFlags::HUP }
 };
 
 /// Whether `SO_REUSEADDR` lets a socket take one address from a listener on all addresses.

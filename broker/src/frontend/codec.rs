@@ -8,7 +8,7 @@ use thalweg_auth::Rights;
 use thalweg_protocol::frame::decode_request_header;
 use thalweg_protocol::native::Api;
 use thalweg_safeguards::defects::{Defect, planted};
-use thalweg_service::api::Services;
+use thalweg_service::api::{ClientMeter, Services};
 
 use super::incoming::{Frontend, IncomingRequest, RequestKind, Work};
 use super::{kafka, native};
@@ -58,10 +58,11 @@ impl ConnectionCodec {
         frame: Bytes,
         elements_max: usize,
         rights: &Arc<Rights>,
+        meter: &ClientMeter,
     ) -> Result<IncomingRequest, String> {
         match self {
             Self::Native => decode_native(frame, elements_max),
-            Self::Kafka(codec) => codec.decode(frame, elements_max, rights),
+            Self::Kafka(codec) => codec.decode(frame, elements_max, rights, meter),
         }
     }
 }

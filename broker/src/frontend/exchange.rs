@@ -50,6 +50,9 @@ pub(crate) trait Steps: Send {
     /// Whether the response must be withheld once the client's session has ended.
     fn ends_with_session(&self) -> bool;
 
+    /// See [`Call::is_awaited_write`].
+    fn is_awaited_write(&self) -> bool;
+
     fn begin(&mut self, service: &Service, context: Context) -> ExchangeProgress;
 
     /// Continues after [`ExchangeProgress::Pending`] or [`ExchangeProgress::Blocking`].
@@ -121,6 +124,10 @@ impl<C: Call, E: Encode<C::Response>> Steps for Typed<C, E> {
 
     fn ends_with_session(&self) -> bool {
         !matches!(C::WAIT, Wait::Ordinary)
+    }
+
+    fn is_awaited_write(&self) -> bool {
+        self.call.as_ref().is_some_and(C::is_awaited_write)
     }
 
     fn begin(&mut self, service: &Service, context: Context) -> ExchangeProgress {

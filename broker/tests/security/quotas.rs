@@ -329,7 +329,7 @@ async fn new_connection_waits_for_the_debt_of_time() {
     let began = Instant::now();
     assert_eq!(second.kafka(4, &HeartbeatRequest::default()).await.throttle_time_ms, 0);
     second.kafka(9, &MetadataRequest::default()).await;
-    assert!(began.elapsed() >= Duration::from_secs(10), "{:?}", began.elapsed());
+    assert!(began.elapsed() >= Duration::from_secs(7), "{:?}", began.elapsed());
 }
 
 #[tokio::test]
@@ -399,7 +399,7 @@ async fn handling_time_counts_except_for_heartbeats() {
     let mut caller = limited.connect(Protocol::Kafka).await.caller;
     assert_eq!(caller.kafka(4, &HeartbeatRequest::default()).await.throttle_time_ms, 0);
     let time_ms = caller.kafka(9, &MetadataRequest::default()).await.throttle_time_ms;
-    assert!((1..=10_000).contains(&time_ms), "{time_ms}");
+    assert!((1..=7_000).contains(&time_ms), "{time_ms}");
     assert_eq!(producer.produce().await, (1, true));
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use thalweg_protocol::BrokerId;
-use thalweg_protocol::native::{ClientCounts, ClientEntry, ListClientsRequest};
+use thalweg_protocol::native::{ClientCounts, ClientEntry, ClientRefusalEntry, ListClientsRequest};
 
 use super::Admin;
 use crate::error::{AdminError, CallError};
@@ -16,7 +16,7 @@ use crate::error::{AdminError, CallError};
 pub struct ClientQuery {
     /// Only the clients of this user.
     pub user: Option<String>,
-    /// Only the writers and readers of this topic, with their bytes in this topic.
+    /// Only the clients that use this topic or were refused it, with their bytes in this topic.
     pub topic: Option<String>,
     /// Only this many of the heaviest clients of each broker. A broker lists at most 20,000.
     pub limit: Option<u32>,
@@ -68,6 +68,22 @@ pub struct ListedClient {
     pub recent: ClientUsage,
     /// Its busiest topics that the user may describe: up to three from each broker.
     pub topics: Vec<String>,
+    /// Its refusals in the last hour, the latest first: up to three from each broker.
+    pub refusals: Vec<ClientRefusal>,
+}
+
+/// The refusals of a client's requests for one topic, group or transactional id.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClientRefusal {
+    /// The topic, which need not exist; empty if the requests were for something else.
+    pub topic: String,
+    /// The message of the latest refusal.
+    pub reason: String,
+    /// The number of refusals.
+    pub count: u64,
+    /// The time since the latest refusal.
+    pub age: Duration,
 }
 
 /// The usage of clients during some time.
@@ -136,7 +152,7 @@ impl ClientUsage {
     }
 }
 
-/// The most topics of a sum of clients.
+/// The most topics, and the most refusals, of a sum of clients.
 const TOPICS_MAX: usize = 10;
 
 impl ListedClient {
@@ -173,9 +189,33 @@ impl ListedClient {
                 self.topics.push(topic.clone());
             }
         }
+        for theirs in &other.refusals {
+            let is_same = |ours: &&mut ClientRefusal| {
+                ours.topic == theirs.topic
+                    && (!ours.topic.is_empty() || ours.reason == theirs.reason)
+            };
+            match self.refusals.iter_mut().find(is_same) {
+                Some(ours) => {
+                    let count = ours.count.saturating_add(theirs.count);
+                    if theirs.age < ours.age {
+                        ours.clone_from(theirs);
+                    }
+                    ours.count = count;
+                }
+                None => self.refusals.push(theirs.clone()),
+            }
+        }
+        self.refusals.sort_by_key(|refusal| refusal.age);
+        self.refusals.truncate(TOPICS_MAX);
     }
 
     fn of(entry: ClientEntry) -> Self {
+        let refusal = |ClientRefusalEntry { topic, reason, count, age_ms }| ClientRefusal {
+            topic,
+            reason,
+            count,
+            age: Duration::from_millis(age_ms),
+        };
         Self {
             user: entry.user,
             client_id: entry.client_id,
@@ -188,6 +228,7 @@ impl ListedClient {
             total: ClientUsage::of(entry.total),
             recent: ClientUsage::of(entry.recent),
             topics: entry.topics,
+            refusals: entry.refusals.into_iter().map(refusal).collect(),
         }
     }
 }

@@ -225,7 +225,7 @@ apis! {
     /// The size and the growth of the topics on each disk of the responding broker.
     DescribeDisks(DescribeDisksRequest) = 112, "describe_disks", 0..=0;
     /// The clients of a broker, and what they use.
-    ListClients(ListClientsRequest) = 113, "list_clients", 0..=0;
+    ListClients(ListClientsRequest) = 113, "list_clients", 0..=1;
     /// Changes a password, and keeps the former one for a time.
     RotatePassword(RotatePasswordRequest) = 114, "rotate_password", 0..=0;
     /// Ends a former password early.

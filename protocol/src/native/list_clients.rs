@@ -13,7 +13,7 @@ message! {
     pub struct ListClientsRequest {
         /// Only the clients of this user.
         pub user: Option<String>,
-        /// Only the writers and readers of this topic, with their bytes in this topic.
+        /// Only the clients that use this topic or were refused it, with their bytes in this topic.
         pub topic: Option<String>,
         /// The most clients in the response. The broker lists at most 20,000.
         pub clients_max: u32,
@@ -55,6 +55,20 @@ message! {
         pub recent: ClientCounts,
         /// Up to three of its topics, the busiest first.
         pub topics: Vec<String>,
+        /// Up to three of its refusals in the last hour, the latest first.
+        pub refusals: Vec<ClientRefusalEntry> where version >= 1,
+    }
+
+    /// The refusals of a client's requests for one topic, group or transactional id.
+    pub struct ClientRefusalEntry {
+        /// The topic, which need not exist; empty if the requests were for something else.
+        pub topic: String,
+        /// The message of the latest refusal.
+        pub reason: String,
+        /// The number of refusals.
+        pub count: u64,
+        /// The time since the latest refusal.
+        pub age_ms: u64,
     }
 
     /// The usage of a client during some time.

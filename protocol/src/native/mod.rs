@@ -217,7 +217,8 @@ pub use leader_epoch::{
 };
 pub use list_catalogs::{ListCatalogsRequest, ListCatalogsResponse, ListedCatalog};
 pub use list_clients::{
-    ClientCounts, ClientEntry, ListClientsRequest, ListClientsResponse, TopicTrafficEntry,
+    ClientCounts, ClientEntry, ClientRefusalEntry, ListClientsRequest, ListClientsResponse,
+    TopicTrafficEntry,
 };
 pub use list_groups::{
     GroupKind, GroupState, ListGroupsRequest, ListGroupsResponse, ListedGroup, MissingShard,

@@ -83,10 +83,10 @@ fn bucket_holds_one_second_and_a_debt_is_a_pause() {
         (100, 0, 150),
         (60_000, 1_500, 500),
         // One pause is limited, but the debt stays.
-        (60_500, 25_000, 10_000),
+        (60_500, 25_000, 7_000),
         (80_500, 0, 5_000),
         // Five minutes after any excess, the debt is paid.
-        (100_000, usize::MAX, 10_000),
+        (100_000, usize::MAX, 7_000),
         (399_000, 0, 1_000),
     ] {
         assert_eq!(

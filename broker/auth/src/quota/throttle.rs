@@ -12,9 +12,9 @@ use tokio::sync::watch;
 use super::buckets::{QuotaBuckets, TokenBucket};
 use crate::identity::{CallerIdentity, Principal};
 
-/// The longest pause, which is well below the timeouts of clients. The rest of a debt causes
-/// further pauses.
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// The longest pause. The rest of a debt causes further pauses. kafka-go repeats a batch after ten
+/// seconds, which must also suffice for its login and for the commit.
+const PAUSE_MAX: Duration = Duration::from_secs(7);
 
 /// A fetch may run up the debt of this time. Otherwise a consumer at its limit would send a stream
 /// of tiny fetches.

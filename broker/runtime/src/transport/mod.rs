@@ -12,4 +12,4 @@ pub use host::host_of;
 pub use low_watermark::LowWatermark;
 pub use peer_error::PeerError;
 pub use port_listener::PortListener;
-pub use tcp::{bind, end_when_cut, prepare, write_before_more};
+pub use tcp::{bind, end_when_cut, is_closed_by_peer, prepare, write_before_more};

@@ -4,10 +4,13 @@ use std::io::{self, IoSlice};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::system::{MORE_FOLLOWS, REUSE_TAKES_FROM_WILDCARD, limit_unacknowledged, limit_unsent};
+use crate::system::{
+    MORE_FOLLOWS, PEER_CLOSED, REUSE_TAKES_FROM_WILDCARD, limit_unacknowledged, limit_unsent,
+};
 
 /// Connections that may wait to be accepted. Beyond that the kernel makes clients retry.
 const BACKLOG: i32 = 1024;
@@ -83,6 +86,14 @@ pub fn end_when_cut(stream: &TcpStream) -> io::Result<()> {
     let keepalive = TcpKeepalive::new().with_time(CUT_PROBE_PAUSE).with_interval(CUT_PROBE_PAUSE);
     socket.set_tcp_keepalive(&keepalive.with_retries(CUT_PROBES))?;
     limit_unacknowledged(&socket, CUT_PROBE_PAUSE * (CUT_PROBES + 1))
+}
+
+/// Whether the peer has closed the connection, even if some of its bytes are still unread. Asks the
+/// kernel, because Tokio may not have seen the end that arrived with the last bytes.
+pub fn is_closed_by_peer(stream: &TcpStream) -> bool {
+    let mut polled = [PollFd::new(stream, PollFlags::IN | PEER_CLOSED)];
+    poll(&mut polled, Some(&Timespec::default())).is_ok()
+        && polled[0].revents().intersects(PEER_CLOSED)
 }
 
 /// Writes bytes that get no packet of their own, because the caller's next write follows at once.

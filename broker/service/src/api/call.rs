@@ -16,6 +16,11 @@ pub trait Call: Sized + Send + 'static {
 
     const WAIT: Wait<Self> = Wait::Ordinary;
 
+    /// Whether this is a write that its client sends again if it gets no response.
+    fn is_awaited_write(&self) -> bool {
+        false
+    }
+
     /// Checks the rights of a client, and removes the items for which it has none. Has no default,
     /// so that no request lacks a rule.
     fn rule(&mut self, guard: &Guard<'_>) -> Authorized<Self::Response>;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use thalweg_protocol::TopicId;
 
+use super::clients::RefusalKind;
 use super::in_pool::answer_all;
 pub use super::named_topics::Missing;
 use thalweg_cluster::{OFFSETS_TOPIC, Topic};
@@ -13,8 +14,8 @@ use thalweg_partition::UncertainPartitions;
 
 use super::named_topics::{by_id, by_name, check_size, size};
 use super::{
-    Authorized, Call, Checked, Context, Failure, Guard, Operation, Permit, Services, Started, View,
-    topics,
+    Authorized, Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services,
+    Started, View, topics,
 };
 
 /// The time for creating topics. Clients ask again soon.
@@ -38,8 +39,7 @@ impl Request {
 
     /// The topics to create.
     fn missing(&self, services: &Services, context: &Context) -> Vec<String> {
-        let of_cluster = || services.metadata.image().settings().auto_create_topics();
-        if !self.creates_missing || !of_cluster().unwrap_or(services.config.auto_create_topics) {
+        if !self.creates_missing {
             return Vec::new();
         }
         let view = Guard::new(services, context).view();
@@ -52,6 +52,14 @@ impl Request {
             self.names.iter().flatten().filter(is_missing).cloned().collect();
         missing.sort_unstable();
         missing.dedup();
+        let of_cluster = services.metadata.image().settings().auto_create_topics();
+        if !of_cluster.unwrap_or(services.config.auto_create_topics) {
+            let reason = "the topic does not exist, and auto_create_topics is off";
+            for name in missing.drain(..) {
+                // Consumers ask in the same way while they wait for a topic.
+                context.meter.refused(RefusalKind::Minor, Resource::Topic(&name), None, reason);
+            }
+        }
         missing
     }
 }

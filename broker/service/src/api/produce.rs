@@ -40,6 +40,7 @@ use self::permits::{Attempted, PermittedRound, Unpermitted, append_permitted};
 use self::queued::{Queued, may_queue};
 use self::refusals::{check_still_leads, foreign, forgotten, not_checked, not_given};
 use self::slots::{BatchSlot, Slots};
+use super::clients::RefusalKind;
 use super::superseded::{may_write_alone, refuse_uncertain_leadership};
 use super::validation::{Admission, BatchWithSchemas, RequestValidation, batch_schemas_for};
 use super::{
@@ -116,6 +117,22 @@ pub struct AppendedBatch {
 }
 
 impl Response {
+    fn note_refusals(&self, services: &Services, meter: &ClientMeter) {
+        for (partition, result) in &self.items {
+            if let Err(Failure { code, message, .. }) = result
+                && let Some(kind) = RefusalKind::of_batch(*code)
+                && let Some(topic) = services.metadata.image().live_topic(partition.topic)
+            {
+                meter.refused(
+                    kind,
+                    Resource::Topic(topic.name.as_str()),
+                    Some(*partition),
+                    message,
+                );
+            }
+        }
+    }
+
     /// The first failure. Only closing the connection can report it for a request without a
     /// response.
     fn failure(self) -> Result<(), Failure> {
@@ -130,6 +147,10 @@ thread_local! {
 
 impl Call for Request {
     type Response = Response;
+
+    fn is_awaited_write(&self) -> bool {
+        self.acks != Acks::None
+    }
 
     fn rule(&mut self, guard: &Guard<'_>) -> Authorized<Response> {
         if let Some(ProduceTransaction { id, .. }) = &self.transaction
@@ -542,7 +563,6 @@ impl Appending {
     }
 
     fn refuse(&mut self, topic_partition: TopicPartition, failure: Failure) {
-        self.meter.refused(topic_partition, &failure);
         self.slots.push(topic_partition, BatchSlot::Settled(Err(failure)));
     }
 
@@ -558,10 +578,13 @@ impl Appending {
                         accepted.and_then(|accepted| self.accept(place, partition, accepted));
                     self.slots.settle(place, result);
                 }
-                wait(self.slots.into_response(), self.waiting, self.timeout).await
+                let response = self.slots.into_response();
+                response.note_refusals(&services, &self.meter);
+                wait(response, self.waiting, self.timeout).await
             });
         }
         let response = self.slots.into_response();
+        response.note_refusals(&services, &self.meter);
         match self.acks {
             Acks::None => Started::NoResponse(response.failure()),
             _ if self.waiting.is_empty() => Started::Ready(Ok(response)),

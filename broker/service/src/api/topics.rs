@@ -24,6 +24,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 use super::audit::{AuditedChanges, AuditedEffect};
+use super::clients::RefusalKind;
 use super::{
     Authorized, Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services,
     Started, begin_checked,
@@ -155,6 +156,11 @@ async fn create(
         let created =
             result.map_err(|refusal| with_similar_topic(&services, &context, &name, refusal));
         let created = created.and_then(|topic| no_space.clone().map_or(Ok(topic), Err));
+        if let Err(failure) = &created
+            && !request.validate_only
+        {
+            note_refusal(&context, &name, failure, is_automatic);
+        }
         if let Ok(topic) = &created
             && !validate_only
         {
@@ -165,6 +171,18 @@ async fn create(
         topics.push((name, created));
     }
     Ok(Created { topics, defaults })
+}
+
+/// The response to an automatic creation has no place for the reason.
+fn note_refusal(context: &Context, name: &str, failure: &Failure, is_automatic: bool) {
+    let kind = match failure.code {
+        ErrorCode::TopicExists => return,
+        ErrorCode::LeaderNotAvailable => RefusalKind::Minor,
+        _ if is_automatic => RefusalKind::Final,
+        _ => RefusalKind::Minor,
+    };
+    let reason = format!("the topic cannot be created: {failure}");
+    context.meter.refused(kind, Resource::Topic(name), None, &reason);
 }
 
 /// Adds the topic from which metrics would not distinguish the refused name, if the caller may

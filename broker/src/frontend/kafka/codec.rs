@@ -10,7 +10,7 @@ use thalweg_protocol::codec::DecodeError;
 use thalweg_protocol::kafka::{ApiKey, decode_request_header};
 use thalweg_safeguards::MutexExt;
 use thalweg_safeguards::defects::{Defect, planted};
-use thalweg_service::api::{NamesakeReader, Services, View};
+use thalweg_service::api::{ClientMeter, NamesakeReader, Services, View};
 use thalweg_service::queues::Queues;
 
 use super::api_versions::{is_unknown_version, refuse_version};
@@ -69,6 +69,7 @@ impl Codec {
         frame: Bytes,
         elements_max: usize,
         rights: &Arc<Rights>,
+        meter: &ClientMeter,
     ) -> Result<IncomingRequest, String> {
         let frame_bytes = frame.len();
         let (header, body) = decode_request_header(frame).map_err(|error| error.to_string())?;
@@ -78,7 +79,7 @@ impl Codec {
         let mut context = RequestContext {
             version: header.api_version,
             correlation_id: header.correlation_id,
-            view: View::new(self.metadata.image(), Arc::clone(rights), request),
+            view: View::new(self.metadata.image(), Arc::clone(rights), request, meter.clone()),
             listener: &self.listener,
             fetch_session: &self.fetch_session,
             damage_log: &self.damage_log,

@@ -14,6 +14,7 @@ use thalweg_metrics::Phase;
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::kafka::ApiKey;
 use thalweg_runtime::Monotonic;
+use thalweg_runtime::transport::is_closed_by_peer;
 use thalweg_service::api::Context;
 
 use super::Connection;
@@ -37,18 +38,23 @@ use crate::server::waiting_consumers::is_for_group;
 impl Connection {
     pub(super) fn begin(&mut self, frame: Bytes) -> Result<(), Closed> {
         let bytes = frame.len();
-        let incoming = self.codec.decode(frame, self.limits.request_elements_max, &self.rights);
+        let elements_max = self.limits.request_elements_max;
+        let incoming = self.codec.decode(frame, elements_max, &self.rights, &self.meter);
         let incoming = incoming.map_err(|error| self.violated(error))?;
         self.begin_decoded(incoming, bytes)
     }
 
     pub(super) fn begin_decoded(
         &mut self,
-        incoming: IncomingRequest,
+        mut incoming: IncomingRequest,
         bytes: usize,
     ) -> Result<(), Closed> {
         if let Some(usage) = &mut self.usage {
             usage.received(&incoming, self.arrived, &mut self.meter);
+        }
+        if self.is_abandoned(&mut incoming.work) {
+            tracing::debug!(client = %self.peer, "dropped a throttled write whose client has gone");
+            return Ok(());
         }
         let kind = incoming.kind;
         self.consumer_since = self.consumer_since.filter(|_| is_for_group(kind));
@@ -116,6 +122,15 @@ impl Connection {
                 self.send(sequence, response, None, timer)
             }
         }
+    }
+
+    /// Whether this is a write that a quota has delayed until its client gave up. That client sends
+    /// the batch again, so it would be stored twice.
+    fn is_abandoned(&self, work: &mut Work) -> bool {
+        let Work::Begin(exchange, _) = work else { return false };
+        self.throttling.has_paused()
+            && exchange.steps().is_awaited_write()
+            && is_closed_by_peer(self.stream.socket())
     }
 
     /// Takes the memory for the session of a fetch, or closes the session. Returns the bytes for

@@ -6,6 +6,9 @@
 //!
 //! A client could escape its pause on a new connection, so the first request that a quota charges
 //! waits for that quota's debt. A fetch need not wait, because it gets no records in debt.
+//!
+//! A client may also give up during a pause, and send its batch again on a new connection. The
+//! connection then drops the write that has waited, unless that has `acks=0`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +28,7 @@ pub(super) struct Throttling {
     throttle: Option<Box<Throttle>>,
     principal: Principal,
     paused_until: Option<Instant>,
+    has_paused: bool,
     /// Whether the debts of these quotas are still to be checked.
     may_owe_bytes: bool,
     may_owe_time: bool,
@@ -47,6 +51,7 @@ impl Throttling {
             throttle,
             principal,
             paused_until: None,
+            has_paused: false,
             may_owe_bytes: may_owe,
             may_owe_time: may_owe,
         }
@@ -81,6 +86,11 @@ impl Throttling {
 
     pub(super) const fn paused_until(&self) -> Option<Instant> {
         self.paused_until
+    }
+
+    /// Whether the connection has ever been paused, so that its requests may have waited for long.
+    pub(super) const fn has_paused(&self) -> bool {
+        self.has_paused
     }
 
     /// Ends the pause if its time is over.
@@ -140,6 +150,7 @@ impl Throttling {
 
     fn pause(&mut self, pause: Duration) {
         if !pause.is_zero() {
+            self.has_paused = true;
             self.paused_until = self.paused_until.max(Some(Instant::now() + pause));
         }
     }

@@ -66,7 +66,7 @@ pub enum ClientOrder {
 pub struct ClientSelection {
     /// Only the clients of this user.
     pub user: Option<String>,
-    /// Only the writers and readers of this topic, with their bytes in this topic.
+    /// Only the clients that use this topic or were refused it, with their bytes in this topic.
     pub topic: Option<String>,
     /// Only the clients that still use a former password.
     pub former_password: bool,

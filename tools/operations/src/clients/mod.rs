@@ -9,5 +9,5 @@ pub(crate) use list::arranged;
 pub use list::{
     ClientList, ClientOrder, ClientSelection, Grouping, HTTP_CLIENT_ID, list, of_topic,
 };
-pub use shown::ShownClient;
 pub(crate) use shown::rate;
+pub use shown::{ShownClient, ShownRefusal};

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{ClientUsage, ListedClient};
+use thalweg_client::{ClientRefusal, ClientUsage, ListedClient};
 
 use crate::rate::Rate;
-use crate::values;
+use crate::values::{self, printable};
 
 /// All connections with the same user, client id, address and library. In a sum by one of these
 /// four, the other three are empty. Rates are those of about the last ten seconds. Totals count
@@ -52,6 +52,42 @@ pub struct ShownClient {
     pub throttled_ms: u64,
     /// Whether a quota has recently paused it.
     pub is_throttled: bool,
+    /// Its refusals in the last hour, the latest first.
+    pub refusals: Vec<ShownRefusal>,
+}
+
+/// The refusals of a client's requests for one topic, group or transactional id.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ShownRefusal {
+    /// The topic, which need not exist; empty if the requests were for something else.
+    pub topic: String,
+    /// The message of the latest refusal.
+    pub reason: String,
+    /// The number of refusals.
+    pub count: u64,
+    /// The time since the latest refusal.
+    pub age_ms: u64,
+}
+
+impl ShownRefusal {
+    fn of(refusal: ClientRefusal) -> Self {
+        let ClientRefusal { topic, reason, count, age, .. } = refusal;
+        Self { topic, reason, count, age_ms: values::ms(age) }
+    }
+
+    /// Such as "refused for orders 3 s ago".
+    pub fn summary(&self) -> String {
+        let subject =
+            if self.topic.is_empty() { String::new() } else { format!(" for {}", self.topic) };
+        printable(&format!(
+            "refused{subject} {} ago",
+            values::age(Duration::from_millis(self.age_ms))
+        ))
+    }
+
+    pub fn with_reason(&self) -> String {
+        format!("{}: {}", self.summary(), printable(&self.reason))
+    }
 }
 
 /// The rate of a recent count.
@@ -84,6 +120,7 @@ impl ShownClient {
             created_partitions_per_second: rate(recent.created_partitions),
             throttled_ms: total.throttled_ms,
             is_throttled: recent.throttled_ms > 0,
+            refusals: client.refusals.into_iter().map(ShownRefusal::of).collect(),
         }
     }
 
@@ -98,7 +135,8 @@ impl ShownClient {
         match (self.written_bytes > 0, self.is_reader) {
             (true, true) => "writes, reads",
             (true, false) => "writes",
-            (false, _) => "reads",
+            (false, true) => "reads",
+            (false, false) => "is refused",
         }
     }
 
@@ -120,6 +158,7 @@ impl ShownClient {
             }),
             self.former_password.then(|| "former password".to_owned()),
             self.absence(),
+            self.refusals.first().map(ShownRefusal::summary),
         ];
         remarks.into_iter().flatten().collect()
     }

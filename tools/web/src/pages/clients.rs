@@ -163,6 +163,7 @@ fn identity(client: &ShownClient, remarks: &[String]) -> Html {
         small.below {
             @for (index, name) in names.enumerate() { @if index > 0 { " · " } bdi { (ui::name(name)) } }
         }
+        @for refusal in &client.refusals { small.below.wraps { (refusal.with_reason()) } }
     }
 }
 

@@ -1,25 +1,26 @@
 //! Lists the clients of this broker.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use thalweg_protocol::TopicId;
 use thalweg_protocol::native::{
-    ClientEntry, ListClientsRequest, ListClientsResponse, TopicTrafficEntry,
+    ClientEntry, ClientRefusalEntry, ListClientsRequest, ListClientsResponse, TopicTrafficEntry,
 };
 use thalweg_runtime::{Monotonic, run_blocking};
 use thalweg_safeguards::MutexExt;
 
 use super::meter::MeteredClient;
-use super::table::ClientTable;
+use super::name::ClientName;
+use super::table::{ClientTable, KEPT};
 use super::usage::{Meter, TopicUsage};
 use crate::api::{Authorized, Call, Checked, Guard, Operation, Permit, Resource, Started};
 
 /// The most clients in a response.
 const CLIENTS_MAX: u32 = 20_000;
 
-/// The most topics that are named for each client.
+/// The most topics, and the most refusals, that are named for each client.
 const NAMED_TOPICS_MAX: usize = 3;
 
 impl Call for ListClientsRequest {
@@ -38,22 +39,33 @@ impl Call for ListClientsRequest {
         let view = Guard::new(&services, &context).view();
         Started::pending(run_blocking(move || {
             let name_of = |topic| Some(view.topic(topic)?.name.to_string());
-            Ok(list(&services.client_table, &self, name_of, services.clock.now()))
+            let shows = |resource: Resource<'_>| view.allows(Operation::Describe, resource);
+            Ok(list(&services.client_table, &self, name_of, shows, services.clock.now()))
         }))
     }
 }
 
-/// `name_of` returns the name of a topic, unless it is deleted or hidden from the caller.
+/// `name_of` returns the name of a topic, unless it is deleted or hidden from the caller. `shows`
+/// says whether the caller may see a refusal for a resource.
 pub(super) fn list(
     table: &ClientTable,
     request: &ListClientsRequest,
     name_of: impl Fn(TopicId) -> Option<String>,
+    shows: impl Fn(Resource<'_>) -> bool,
     now: Monotonic,
 ) -> ListClientsResponse {
     let wanted = request.topic.as_deref();
     let name_of = |topic| name_of(topic).filter(|name| wanted.is_none_or(|wanted| wanted == name));
-    let mut listing =
-        ClientListing { name_of, topics: BTreeMap::new(), is_of_topic: wanted.is_some(), now };
+    let is_listed = |resource: Resource<'_>| {
+        wanted.is_none_or(|wanted| resource == Resource::Topic(wanted)) && shows(resource)
+    };
+    let mut listing = ClientListing {
+        name_of,
+        topics: BTreeMap::new(),
+        refusals: refusals_by_client(table, is_listed, now),
+        is_of_topic: wanted.is_some(),
+        now,
+    };
     let is_of_user = |client: &Arc<MeteredClient>| {
         request.user.as_deref().is_none_or(|user| user == &*client.name.user)
     };
@@ -68,18 +80,40 @@ pub(super) fn list(
     ListClientsResponse { clients, omitted: count - shown, topics }
 }
 
+fn refusals_by_client(
+    table: &ClientTable,
+    is_listed: impl Fn(Resource<'_>) -> bool,
+    now: Monotonic,
+) -> HashMap<Arc<ClientName>, Vec<ClientRefusalEntry>> {
+    let mut by_client: HashMap<_, Vec<_>> = HashMap::new();
+    for refusal in table.refusals(KEPT) {
+        let entries = by_client.entry(Arc::clone(&refusal.client)).or_default();
+        if entries.len() < NAMED_TOPICS_MAX && is_listed(refusal.resource()) {
+            let topic = if let Resource::Topic(topic) = refusal.resource() { topic } else { "" };
+            entries.push(ClientRefusalEntry {
+                topic: topic.to_owned(),
+                reason: refusal.reason.to_string(),
+                count: refusal.count,
+                age_ms: u64::try_from(now.since(refusal.latest).as_millis()).unwrap_or(u64::MAX),
+            });
+        }
+    }
+    by_client
+}
+
 /// Describes clients, and sums their traffic by topic.
 struct ClientListing<F> {
     name_of: F,
     /// `None` for a topic that the response leaves out.
     topics: BTreeMap<TopicId, Option<TopicTrafficEntry>>,
+    refusals: HashMap<Arc<ClientName>, Vec<ClientRefusalEntry>>,
     /// Whether the request names a topic.
     is_of_topic: bool,
     now: Monotonic,
 }
 
 impl<F: Fn(TopicId) -> Option<String>> ClientListing<F> {
-    /// `None` for a client that does not use the topic of the request.
+    /// `None` for a client that has not tried to use the topic of the request.
     fn add(&mut self, client: &MeteredClient) -> Option<ClientEntry> {
         let now = self.now;
         // A copy, so that the client's requests do not wait for the checks of rights.
@@ -90,11 +124,15 @@ impl<F: Fn(TopicId) -> Option<String>> ClientListing<F> {
         drop(state);
         let shown = usage.topics().iter().filter(|used| self.add_traffic(used));
         let mut topics: Vec<TopicUsage> = shown.copied().collect();
+        let refusals = self.refusals.remove(&client.name).unwrap_or_default();
         if self.is_of_topic {
-            let used = topics.first()?;
-            usage.written_bytes = used.written_bytes;
-            usage.read_bytes = used.read_bytes;
-            usage.last_active = used.last_used;
+            let used = topics.first();
+            if used.is_none() && refusals.is_empty() {
+                return None;
+            }
+            usage.written_bytes = used.map(|used| used.written_bytes).unwrap_or_default();
+            usage.read_bytes = used.map(|used| used.read_bytes).unwrap_or_default();
+            usage.last_active = used.map_or(usage.last_active, |used| used.last_used);
         }
         topics.sort_by_cached_key(|used| {
             let bytes = used.written_bytes.recent(now).saturating_add(used.read_bytes.recent(now));
@@ -113,6 +151,7 @@ impl<F: Fn(TopicId) -> Option<String>> ClientListing<F> {
             total: usage.counts(Meter::total),
             recent: usage.counts(|meter| meter.recent(now)),
             topics: topics.iter().take(NAMED_TOPICS_MAX).filter_map(name).collect(),
+            refusals,
         })
     }
 

@@ -1,63 +1,24 @@
 //! One client, and the handles through which its connections count. Counting takes only the lock of
-//! that client, unless a batch is refused.
+//! that client, unless a request is refused.
 
 use std::collections::HashMap;
-use std::net::IpAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_auth::FormerPasswordFlag;
+use thalweg_auth::{FormerPasswordFlag, Resource};
 use thalweg_metrics::UserMetrics;
 use thalweg_partition::{AppendAttempt, PartitionError};
 use thalweg_protocol::{TopicId, TopicPartition};
 use thalweg_runtime::{Clock, Monotonic};
 use thalweg_safeguards::MutexExt;
 
-use super::refused::{REFUSAL_CODES, RefusedBatch, RefusedWrites};
+use super::name::ClientName;
+use super::refused::{RefusalKind, RefusalTable, RefusedRequest};
 use super::usage::UsageCounters;
-use crate::api::Failure;
 
 /// The most entries for topics, in all clients together.
 pub(super) const TOPIC_ENTRIES_MAX: usize = 200_000;
-
-/// Longer client ids and names of libraries are truncated.
-const CLIENT_ID_BYTES_MAX: usize = 255;
-const LIBRARY_BYTES_MAX: usize = 64;
-
-/// The properties that the connections of a client share.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ClientName {
-    pub(super) user: Box<str>,
-    pub(super) client_id: Box<str>,
-    /// `None` only for the [sum of a user's other clients](Self::others_of).
-    pub(super) address: Option<IpAddr>,
-    pub(super) library: Box<str>,
-}
-
-impl ClientName {
-    /// The user of connections that have ended before a required login.
-    pub const NO_LOGIN: &str = "(no login)";
-
-    pub fn new(user: &str, client_id: &str, address: IpAddr, library: &str) -> Self {
-        Self {
-            user: user.into(),
-            client_id: truncated(client_id, CLIENT_ID_BYTES_MAX),
-            address: Some(address.to_canonical()),
-            library: truncated(library, LIBRARY_BYTES_MAX),
-        }
-    }
-
-    /// Stands for the closed clients of a user that had to make room.
-    pub(super) fn others_of(user: &str) -> Self {
-        Self { user: user.into(), client_id: "(other)".into(), address: None, library: "".into() }
-    }
-}
-
-fn truncated(text: &str, bytes_max: usize) -> Box<str> {
-    let end = (0..=bytes_max.min(text.len())).rfind(|end| text.is_char_boundary(*end));
-    text[..end.unwrap_or_default()].into()
-}
 
 /// The things that all clients of a broker share.
 #[derive(Debug)]
@@ -65,7 +26,7 @@ pub(super) struct Metering {
     pub(super) clock: Arc<dyn Clock>,
     /// The entries for topics in all clients. Each sweep of the table counts them again.
     pub(super) topic_entries: AtomicUsize,
-    pub(super) refused_writes: Mutex<RefusedWrites>,
+    pub(super) refusals: Mutex<RefusalTable>,
 }
 
 impl Metering {
@@ -194,17 +155,37 @@ impl ClientMeter {
         }
     }
 
-    /// Notes a batch that has failed, if its topic would refuse it again.
-    pub(in crate::api) fn refused(&self, topic_partition: TopicPartition, failure: &Failure) {
-        let is_final = REFUSAL_CODES.contains(&failure.code);
-        let Some(client) = self.0.as_ref().filter(|_| is_final) else { return };
-        let batch = RefusedBatch {
-            topic_partition,
-            client_id: client.name.client_id.clone(),
-            message: failure.message.clone(),
-            at: client.metering.clock.now(),
+    /// Notes a refusal for the log, the check and the list of clients. A client whose batch for
+    /// `partition` is refused counts as a user of that topic.
+    pub(in crate::api) fn refused(
+        &self,
+        kind: RefusalKind,
+        resource: Resource<'_>,
+        partition: Option<TopicPartition>,
+        reason: &str,
+    ) {
+        let Some(client) = &self.0 else { return };
+        let now = client.metering.clock.now();
+        if let Some(TopicPartition { topic, .. }) = partition {
+            client
+                .state
+                .locked()
+                .usage
+                .use_topic(topic, now, || client.metering.take_topic_entry());
+        }
+        let request = RefusedRequest { kind, resource, partition, reason };
+        let Some(noted) = client.metering.refusals.locked().add(&client.name, request, now) else {
+            return;
         };
-        client.metering.refused_writes.locked().add(batch);
+        let client = &client.name;
+        let resource = noted.resource().label();
+        let count = noted.count;
+        let reason = &*noted.reason;
+        if kind == RefusalKind::Minor {
+            tracing::info!(%client, resource, count, reason, "a client is refused");
+        } else {
+            tracing::warn!(%client, resource, count, reason, "a client is refused");
+        }
     }
 
     pub(in crate::api) fn wrote(&self, topic: TopicId, bytes: u64) {

@@ -9,12 +9,14 @@
 
 mod list;
 mod meter;
+mod name;
 mod refused;
 mod table;
 #[cfg(test)]
 mod tests;
 mod usage;
 
-pub use meter::{ClientMeter, ClientName, ListedConnection};
-pub(super) use refused::{LastingRefusals, RefusedBatch};
+pub use meter::{ClientMeter, ListedConnection};
+pub use name::ClientName;
+pub(super) use refused::{NotedRefusal, RefusalKind, lasting_refusals};
 pub use table::ClientTable;

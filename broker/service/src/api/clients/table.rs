@@ -12,8 +12,9 @@ use thalweg_metrics::UserSeries;
 use thalweg_runtime::{Clock, Monotonic};
 use thalweg_safeguards::MutexExt;
 
-use super::meter::{ClientName, ListedConnection, MeteredClient, Metering, TOPIC_ENTRIES_MAX};
-use super::refused::LastingRefusals;
+use super::meter::{ListedConnection, MeteredClient, Metering, TOPIC_ENTRIES_MAX};
+use super::name::ClientName;
+use super::refused::NotedRefusal;
 
 /// The time for which a closed client, or a client's unused topic, is remembered.
 pub(super) const KEPT: Duration = Duration::from_hours(1);
@@ -53,7 +54,7 @@ impl ClientTable {
         let metering = Arc::new(Metering {
             clock,
             topic_entries: AtomicUsize::new(0),
-            refused_writes: Mutex::default(),
+            refusals: Mutex::default(),
         });
         Self { state: Mutex::default(), users, metering }
     }
@@ -78,9 +79,12 @@ impl ClientTable {
         }
     }
 
-    pub(in crate::api) fn lasting_refusals(&self) -> Option<LastingRefusals> {
+    /// The refusals of all clients within this time, the latest first.
+    pub(in crate::api) fn refusals(&self, within: Duration) -> Vec<NotedRefusal> {
         let now = self.metering.clock.now();
-        self.metering.refused_writes.locked().lasting(now)
+        let mut refusals = self.metering.refusals.locked().recent(within, now);
+        refusals.sort_by_key(|refusal| Reverse(refusal.latest));
+        refusals
     }
 
     pub(super) fn clients(&self) -> Vec<Arc<MeteredClient>> {

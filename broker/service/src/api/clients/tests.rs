@@ -55,7 +55,7 @@ impl Broker {
         let request = ListClientsRequest { user, topic: wanted.map(str::to_owned), clients_max };
         let name_of =
             |id| (1..HIDDEN).find(|number| topic(*number) == id).map(|it| format!("t{it}"));
-        list(&self.table, &request, name_of, self.clock.now())
+        list(&self.table, &request, name_of, |_| true, self.clock.now())
     }
 
     fn all(&self) -> Vec<ClientEntry> {

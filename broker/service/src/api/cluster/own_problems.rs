@@ -6,20 +6,24 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_cluster::{DiskUsage, Image, OwnProblem};
+use thalweg_cluster::{DiskUsage, Image, OwnProblem, StopsInForce};
 use thalweg_partition::{Directory, Partition, PartitionTable};
 use thalweg_problems::{ProblemKind, Readiness};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_protocol::text::printable;
 use thalweg_protocol::{BrokerId, TopicPartition};
 use thalweg_safeguards::MutexExt;
 use thalweg_storage::LastStop;
 
 use crate::api::Services;
-use crate::api::clients::{LastingRefusals, RefusedBatch};
+use crate::api::clients::{NotedRefusal, RefusalKind, lasting_refusals};
 use crate::api::registry::is_led_here;
 use crate::coordinator::HoldReport;
 use crate::replication::{leaders_without_log, lost_replicas, measure_footprints, usable_bytes};
 use crate::tiering::{Losses, led_partitions};
+
+/// The most topics and groups whose refused clients are named. The list of clients has the others.
+const REFUSED_RESOURCES_MAX: usize = 5;
 
 const LOST_SCHEMAS_REMEDY: &str =
     "import any missing schemas again with their ids; the registry works, and this entry stays";
@@ -45,7 +49,7 @@ pub fn own_problems(services: &Services) -> Vec<OwnProblem> {
     if let Some(holds) = table.queue_holds().and_then(|holds| holds.newest()) {
         problems.extend(HoldReport::of(&holds, table, &image).problems(me));
     }
-    problems.extend(refused_writes(services, &image));
+    problems.extend(refused_clients(services, &image));
     problems.extend(store(services, &image));
     problems.extend(tiered_losses(services, &image));
     problems.extend(services.auth.reloader.failure().map(|reason| {
@@ -133,17 +137,44 @@ fn near_limits(me: BrokerId, directory: &Directory) -> Option<OwnProblem> {
         .then(|| OwnProblem::new(ProblemKind::SpaceLimitNear, summary, &limits.join(", ")))
 }
 
-fn refused_writes(services: &Services, image: &Image) -> Option<OwnProblem> {
-    let LastingRefusals { partitions, latest } = services.client_table.lasting_refusals()?;
-    let RefusedBatch { topic_partition, client_id, message, at } = latest;
-    // The name of the topic hides the whole detail from users who may not see that topic.
-    let topic = &image.topic(topic_partition.topic)?.name;
-    let seconds = services.clock.now().since(at).as_secs();
-    let client_id = client_id.escape_debug();
-    let detail =
-        format!("{seconds} s ago, {topic} answered the client \"{client_id}\" with: {message}");
-    let summary = format!("broker {} keeps refusing records of producers", services.table.me());
-    Some(OwnProblem::new(ProblemKind::WritesRefused, summary, &detail).with_partitions(partitions))
+fn refused_clients(services: &Services, image: &Image) -> Vec<OwnProblem> {
+    let me = services.table.me();
+    let now = services.clock.now();
+    let recent = services.client_table.refusals(NotedRefusal::QUIET_MIN);
+    let lasting = |kind| lasting_refusals(&recent, kind);
+    // The name of a topic hides the whole detail from users who may not see that topic.
+    let event = |refusal: &NotedRefusal| {
+        let seconds = now.since(refusal.latest).as_secs();
+        format!(
+            "{seconds} s ago, the client {} was refused for {}",
+            refusal.client,
+            refusal.resource()
+        )
+    };
+    let problem = |kind, what: &str, refusal: &NotedRefusal| {
+        let detail = format!("{}: {}", event(refusal), printable(&refusal.reason));
+        OwnProblem::new(kind, format!("broker {me} keeps refusing {what}"), &detail)
+    };
+    let batches = lasting(RefusalKind::InvalidBatch);
+    let mut problems = Vec::from_iter(batches.first().map(|latest| {
+        let partitions = batches.iter().filter_map(|refusal| refusal.partition).collect();
+        problem(ProblemKind::WritesRefused, "records of producers", latest)
+            .with_partitions(partitions)
+    }));
+    let finals = lasting(RefusalKind::Final).into_iter().take(REFUSED_RESOURCES_MAX);
+    problems.extend(finals.map(|it| problem(ProblemKind::RequestsRefused, "a client", it)));
+    // The check adds each of these to the entry of the stop, which has the reason.
+    let stops = StopsInForce::of(image);
+    let of_stop = |refusal: &NotedRefusal| {
+        let partition = refusal.partition?;
+        stops.holding_any(image.topic(partition.topic)?)?;
+        let summary = format!("broker {me} refuses the records of a stopped topic");
+        let problem = OwnProblem::new(ProblemKind::TopicStopped, summary, &event(refusal));
+        Some(problem.with_partitions(vec![partition]))
+    };
+    let stopped = lasting(RefusalKind::NoSpace).into_iter().filter_map(of_stop);
+    problems.extend(stopped.take(REFUSED_RESOURCES_MAX));
+    problems
 }
 
 fn offline_replicas(image: &Image, table: &PartitionTable) -> Option<OwnProblem> {

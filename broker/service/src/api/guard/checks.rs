@@ -28,8 +28,8 @@ impl<'a> Guard<'a> {
 
     /// The current metadata, as the caller may see it.
     pub(crate) fn view(&self) -> View {
-        let Context { rights, request, .. } = self.context;
-        View::new(self.services.metadata.image(), Arc::clone(rights), request)
+        let Context { rights, request, meter, .. } = self.context;
+        View::new(self.services.metadata.image(), Arc::clone(rights), request, meter.clone())
     }
 
     /// The view for checks of this operation; `None` if they would neither refuse nor audit

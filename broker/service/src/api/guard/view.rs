@@ -2,12 +2,13 @@
 
 use std::sync::{Arc, Weak};
 
-use thalweg_auth::{Resource, Rights};
+use thalweg_auth::{Denied, Resource, Rights};
 use thalweg_cluster::{Broker, Image, Refusal, Topic};
 use thalweg_protocol::access::Operation;
 use thalweg_protocol::{BrokerId, ClusterId, ErrorCode, TopicId};
 
 use crate::api::Failure;
+use crate::api::clients::{ClientMeter, RefusalKind};
 
 /// One image for one request. Shows all brokers, but a topic only together with a right on it, and
 /// a topic in the trash only where a method says so. The frontends have no other access to the
@@ -18,6 +19,8 @@ pub struct View {
     rights: Arc<Rights>,
     /// The name of the request, for the audit log.
     request: &'static str,
+    /// Notes the denials.
+    meter: ClientMeter,
 }
 
 /// Recognises the image and the caller of a view, without keeping that image in memory.
@@ -36,8 +39,13 @@ impl ViewMark {
 }
 
 impl View {
-    pub const fn new(image: Arc<Image>, rights: Arc<Rights>, request: &'static str) -> Self {
-        Self { image, rights, request }
+    pub const fn new(
+        image: Arc<Image>,
+        rights: Arc<Rights>,
+        request: &'static str,
+        meter: ClientMeter,
+    ) -> Self {
+        Self { image, rights, request, meter }
     }
 
     pub(in crate::api) fn mark(&self) -> ViewMark {
@@ -182,7 +190,18 @@ impl View {
         operation: Operation,
         resource: Resource<'_>,
     ) -> Result<(), Failure> {
-        Ok(self.rights.require(&self.image, self.request, operation, resource)?)
+        Ok(self.check(operation, resource)?)
+    }
+
+    fn check(&self, operation: Operation, resource: Resource<'_>) -> Result<(), Denied> {
+        // Tools try these, and show less without the right. Only the audit log has such denials.
+        let is_optional = operation == Operation::DescribeConfigs
+            || (resource == Resource::Cluster && operation != Operation::IdempotentWrite);
+        self.rights.require(&self.image, self.request, operation, resource).inspect_err(|denied| {
+            if !is_optional {
+                self.meter.refused(RefusalKind::Final, resource, None, &denied.to_string());
+            }
+        })
     }
 
     /// Checks an operation on the topic with this id.
@@ -246,7 +265,7 @@ impl View {
         topic: &str,
         description: impl std::fmt::Display,
     ) -> Result<(), Failure> {
-        match self.rights.require(&self.image, self.request, operation, Resource::Topic(topic)) {
+        match self.check(operation, Resource::Topic(topic)) {
             Err(denied) if !self.shows(topic) => Err(denied.concealed_as(description).into()),
             checked => Ok(checked?),
         }
@@ -266,6 +285,11 @@ impl View {
         let config = thalweg_config::BrokerConfig::default();
         let authorizer = Arc::new(Authorizer::new(&config, Audit::capturing().0));
         let identity = CallerIdentity::new(Principal::Anonymous, [127, 0, 0, 1].into(), "test");
-        Self::new(Arc::new(image), Arc::new(authorizer.rights(identity)), "test")
+        Self::new(
+            Arc::new(image),
+            Arc::new(authorizer.rights(identity)),
+            "test",
+            ClientMeter::default(),
+        )
     }
 }

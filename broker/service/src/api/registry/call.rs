@@ -79,7 +79,12 @@ impl Call for CallRegistry {
             Err(refusal) => return Started::Ready(Ok(*refusal)),
         };
         let image = services.metadata.image();
-        let view = View::new(Arc::clone(&image), Arc::clone(&context.rights), context.request);
+        let view = View::new(
+            Arc::clone(&image),
+            Arc::clone(&context.rights),
+            context.request,
+            context.meter.clone(),
+        );
         let caller = Box::new(Sender { view, image, registry: Arc::clone(&services.registry) });
         let call = Arc::new(RegistryCall { call, body: self.body, caller });
         Started::pending(async move {

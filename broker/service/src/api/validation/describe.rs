@@ -1,10 +1,8 @@
 //! Describes the invalid records that clients have recently sent to this broker.
 
-use std::sync::Arc;
-
 use thalweg_protocol::native::{DescribeInvalidRecordsRequest, DescribeInvalidRecordsResponse};
 
-use crate::api::{Authorized, Call, Checked, Guard, Operation, Permit, Resource, Started, View};
+use crate::api::{Authorized, Call, Checked, Guard, Operation, Permit, Resource, Started};
 
 impl Call for DescribeInvalidRecordsRequest {
     type Response = DescribeInvalidRecordsResponse;
@@ -17,8 +15,7 @@ impl Call for DescribeInvalidRecordsRequest {
     }
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
-        let view =
-            View::new(services.metadata.image(), Arc::clone(&context.rights), context.request);
+        let view = Guard::new(&services, &context).view();
         let entries = services.validator.reports.list(|id| {
             let name = view.topic(id).filter(|topic| !topic.is_trashed())?.name.as_str();
             self.topic.as_deref().is_none_or(|asked| asked == name).then(|| name.to_owned())
