@@ -32,7 +32,7 @@ use crate::request::{
     ReserveProducerIds,
 };
 use crate::submission::Submission;
-use crate::usage::BrokerFullness;
+use crate::usage::{BrokerFullness, BrokerUsage};
 
 /// Access to the metadata for other modules. Cheap to clone.
 ///
@@ -131,6 +131,12 @@ impl MetadataHandle {
     pub(crate) fn set_fullness(&self, fullness: BTreeMap<BrokerId, BrokerFullness>) -> bool {
         let job = MetadataJob { state: Arc::default(), work: Work::Fullness(fullness) };
         self.jobs.try_send(job).is_ok()
+    }
+
+    /// Gives this broker's metadata thread the sizes of a broker, for the requests that follow. A
+    /// full queue drops them.
+    pub fn set_usage(&self, usage: BrokerUsage) {
+        drop(self.jobs.try_send(MetadataJob { state: Arc::default(), work: Work::Usage(usage) }));
     }
 
     /// Reads up to `bytes_max` bytes of this broker's metadata log, for an observer at `position`.

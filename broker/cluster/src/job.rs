@@ -12,7 +12,7 @@ use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::request_id::RequestId;
 use crate::metadata_error::MetadataError;
 use crate::request::{ControllerRequest, ControllerResponse};
-use crate::usage::BrokerFullness;
+use crate::usage::{BrokerFullness, BrokerUsage};
 
 /// The channel for the result of a job.
 pub(crate) type JobResultSender<T> = oneshot::Sender<Result<T, MetadataError>>;
@@ -38,6 +38,8 @@ pub(crate) enum Work {
     TakeOver { part: Option<MetadataPart>, answer: JobResultSender<MetadataPosition> },
     /// Replaces the fullness of the brokers, which later placements weigh.
     Fullness(BTreeMap<BrokerId, BrokerFullness>),
+    /// Replaces the sizes of one broker, against which later copies are checked.
+    Usage(BrokerUsage),
 }
 
 impl fmt::Debug for Work {
@@ -47,6 +49,7 @@ impl fmt::Debug for Work {
             Self::Read { .. } => "Read",
             Self::TakeOver { .. } => "TakeOver",
             Self::Fullness(_) => "Fullness",
+            Self::Usage(_) => "Usage",
         })
     }
 }

@@ -160,5 +160,5 @@ pub use request::{ControllerRequest, ControllerResponse, Random};
 pub use space::{DiskSharing, LimitRoom, LimitUse, MeasuredDisk, StopsInForce, TopicAllowance};
 pub use submission::{Submission, Submitted};
 pub use unfencing::Unfencing;
-pub use usage::{BrokerFullness, BrokerUsage, DiskUsage};
+pub use usage::{BrokerFullness, BrokerUsage, DiskUsage, UsageReports};
 pub use worker::{ControllerCore, MetadataOptions, MetadataWorker};

@@ -60,7 +60,7 @@ impl Purge {
     }
 }
 
-/// One log directory of a broker, and the part of the trash in it.
+/// One disk of a broker, and the part of the trash in it.
 #[derive(Clone, Debug)]
 pub struct TrashOnDisk {
     pub usage: DiskUsage,

@@ -1,6 +1,8 @@
 //! The measurements that each broker sends to the controller, which keeps them in memory only.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_config::DISK_FULL_PERCENT;
@@ -24,16 +26,18 @@ fields! {
         pub sync_median: Option<Duration>,
         /// The brokers to which it has just failed to open a connection.
         pub unreachable: Vec<BrokerId>,
-        /// Its log directories that are not offline.
+        /// Its file systems that may get replicas, each under the id of one of its directories.
         pub disks: Vec<DiskUsage>,
         /// The bytes of its largest replicas, and of those that take part in a move, in no order.
         pub replicas: Vec<(TopicPartition, u64)>,
         /// The bytes of the largest replica that is not listed.
         pub other_replica_bytes_max: u64,
+        /// Each further directory on one of the `disks`, with the id of that disk.
+        pub shared: Vec<(DirectoryId, DirectoryId)> = since 2 else Vec::new(),
     }
 
-    /// The space of a log directory. Files of other programs count as a smaller disk, not as a
-    /// fuller one.
+    /// The space of the file system of a log directory, with the logs of all directories on it.
+    /// Files of other programs count as a smaller disk, not as a fuller one.
     #[derive(Copy)]
     pub struct DiskUsage {
         pub directory: DirectoryId,
@@ -51,6 +55,39 @@ pub struct BrokerFullness {
     pub is_crowded: bool,
 }
 
+/// The last report of each broker.
+#[derive(Clone, Debug, Default)]
+pub struct UsageReports(BTreeMap<BrokerId, Arc<BrokerUsage>>);
+
+impl UsageReports {
+    pub(crate) fn insert(&mut self, mut usage: BrokerUsage) {
+        usage.replicas.sort_unstable();
+        self.0.insert(usage.broker, Arc::new(usage));
+    }
+
+    /// `None` unless the current start of the broker has reported.
+    pub(crate) fn of(&self, image: &Image, broker: BrokerId) -> Option<&BrokerUsage> {
+        let incarnation = image.broker(broker)?.incarnation;
+        self.0.get(&broker).map(AsRef::as_ref).filter(|report| report.incarnation == incarnation)
+    }
+
+    /// The bytes that the broker's replica has, at least.
+    pub(crate) fn stored(&self, partition: TopicPartition, broker: BrokerId) -> u64 {
+        let Some(report) = self.0.get(&broker) else { return 0 };
+        let found = report.replicas.binary_search_by_key(&partition, |(listed, _)| *listed);
+        found.map_or(0, |index| report.replicas[index].1)
+    }
+}
+
+/// The id under which a report with these [`shared`](BrokerUsage::shared) directories lists the
+/// disk of `directory`.
+pub(crate) fn listed_disk(
+    shared: &[(DirectoryId, DirectoryId)],
+    directory: DirectoryId,
+) -> DirectoryId {
+    shared.iter().find(|(further, _)| *further == directory).map_or(directory, |(_, disk)| *disk)
+}
+
 impl BrokerUsage {
     /// A report without measurements.
     pub const fn new(broker: BrokerId, incarnation: u64) -> Self {
@@ -62,6 +99,7 @@ impl BrokerUsage {
             disks: Vec::new(),
             replicas: Vec::new(),
             other_replica_bytes_max: 0,
+            shared: Vec::new(),
         }
     }
 
@@ -113,6 +151,11 @@ impl DiskUsage {
         self.share(percent).saturating_sub(self.log_bytes)
     }
 
+    /// The free bytes that ordered copies leave, by pausing.
+    pub fn copy_floor(&self) -> u64 {
+        self.capacity() - self.share(Self::PAUSE_PERCENT)
+    }
+
     /// Whether the balancer moves replicas away from this directory.
     pub fn is_overfull(&self) -> bool {
         self.is_exceeded_by(self.log_bytes, Self::FULL_PERCENT)
@@ -120,6 +163,10 @@ impl DiskUsage {
 
     /// The share above which a disk is relieved, and takes no replica at all.
     pub const FULL_PERCENT: u8 = DISK_FULL_PERCENT;
+
+    /// The share at which an ordered copy pauses. The gap to [`Self::FULL_PERCENT`] lets an accepted
+    /// copy end although logs have grown or preallocated meanwhile.
+    pub(crate) const PAUSE_PERCENT: u8 = 90;
 
     /// The share up to which a disk takes replicas that could stay where they are. The gap to
     /// [`Self::FULL_PERCENT`] keeps two disks from trading a replica.

@@ -112,6 +112,7 @@ impl MetadataWorker {
                     requests.push((id, request));
                     answers.push(answer);
                 }
+                Work::Usage(usage) => self.core.set_usage(usage),
                 other => others.push(other),
             }
         }
@@ -137,7 +138,7 @@ impl MetadataWorker {
             }
             Work::TakeOver { part, answer } => drop(answer.send(self.core.take_over(part))),
             Work::Fullness(fullness) => self.core.set_fullness(fullness),
-            Work::Request { .. } => {}
+            Work::Request { .. } | Work::Usage(_) => {}
         }
     }
 }

@@ -159,6 +159,11 @@ pub enum PartitionError {
         /// The directories that refuse it, with their reasons.
         reason: String,
     },
+    /// A copy that somebody has ordered would take the space that other topics need.
+    #[error(
+        "{name}: the copy would take the last space on {path}; free space there, or add a disk"
+    )]
+    NoRoomForCopy { name: String, path: String },
     /// The topic floods a disk, or has reached a limit of bytes.
     #[error("{topic} takes no records: {explanation}")]
     TopicStopped { topic: TopicName, explanation: String },
@@ -280,7 +285,9 @@ impl PartitionError {
             Self::MaybeLost { .. } => ErrorCode::OutcomeUnknown,
             Self::Read { error, .. } => error.code(),
             Self::Log { error, .. } => error.code(),
-            Self::NoSpace { .. } | Self::TopicStopped { .. } => ErrorCode::StorageFull,
+            Self::NoSpace { .. } | Self::NoRoomForCopy { .. } | Self::TopicStopped { .. } => {
+                ErrorCode::StorageFull
+            }
             Self::Checkpoint { error, .. } if error.is_full() => ErrorCode::StorageFull,
             Self::Offline { .. } | Self::Halted { .. } | Self::Checkpoint { .. } => {
                 ErrorCode::StorageOffline

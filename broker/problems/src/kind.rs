@@ -107,6 +107,11 @@ kinds! {
     DiskLow = "disk-low", Warning, ["ThalwegDiskLow"],
         "`thalweg cluster disks` shows the topics by size and growth; limit them with \
          `thalweg topic alter TOPIC --config retention.bytes=SIZE_OF_EACH_PARTITION`, or add space";
+    /// A broker has started without a disk that has replicas. Its empty folders get no replicas,
+    /// because such a folder may be the place where that disk is not mounted.
+    FolderUnconfirmed = "folder-unconfirmed", Warning, [],
+        "mount the missing disk, and restart the broker; if that disk is gone for good, run \
+         `thalweg cluster rebuild BROKER`";
     /// Compaction, the key index, the scrub or uploads have had no rest, and their backlog has
     /// grown for half an hour.
     BackgroundBehind = "background-behind", Warning, ["ThalwegBackgroundBehind"],

@@ -15,11 +15,14 @@ pub fn skipped_time() -> Duration {
     value("skipped-seconds").map_or(Duration::ZERO, Duration::from_secs)
 }
 
-/// The size and the free space of the disk of a log directory; `None` on a real machine. All
-/// disks have the same size, and only [segments](segment_bytes) take space.
+/// The size and the free space of the disk of a log directory; `None` on a real machine. Only
+/// [segments](segment_bytes) take space. The value `FOLDER-lacks-mebibytes` makes one disk smaller
+/// than the others.
 #[inline]
 pub fn disk_space(directory: &Path) -> Option<(u64, u64)> {
-    let total = value("disk-mebibytes")? << 20;
+    let usual = value("disk-mebibytes")?;
+    let lacking = value(&format!("{}-lacks-mebibytes", directory.file_name()?.display()));
+    let total = usual.saturating_sub(lacking.unwrap_or(0)) << 20;
     Some((total, total.saturating_sub(segment_bytes(directory))))
 }
 

@@ -28,6 +28,9 @@ pub struct DiskContent {
     pub reserved_bytes: u64,
     /// Whether it is being [drained](Admin::drain_disk), or is empty after a drain.
     pub is_draining: bool,
+    /// The first directory of the broker on the same file system, if that is another directory.
+    /// Both then have the same free space. Brokers up to 0.6.0 never name one.
+    pub shares_with: Option<DirectoryId>,
     /// Its topics, in no order. The topics that the user may not describe share one entry.
     pub topics: Vec<TopicSpace>,
 }
@@ -79,6 +82,7 @@ fn content(disk: DescribedDisk) -> DiskContent {
         journal_bytes: disk.journal_bytes,
         reserved_bytes: disk.reserved_bytes,
         is_draining: disk.is_draining,
+        shares_with: disk.shares_with,
         topics: disk.topics.into_iter().map(space).collect(),
     }
 }

@@ -223,7 +223,7 @@ apis! {
     /// The rules that apply to a topic, and whether it is stopped for lack of space.
     DescribeTopicLimits(DescribeTopicLimitsRequest) = 111, "describe_topic_limits", 0..=0;
     /// The size and the growth of the topics on each disk of the responding broker.
-    DescribeDisks(DescribeDisksRequest) = 112, "describe_disks", 0..=0;
+    DescribeDisks(DescribeDisksRequest) = 112, "describe_disks", 0..=1;
     /// The clients of a broker, and what they use.
     ListClients(ListClientsRequest) = 113, "list_clients", 0..=1;
     /// Changes a password, and keeps the former one for a time.

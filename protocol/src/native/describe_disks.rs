@@ -33,6 +33,9 @@ message! {
         /// The topics with an open log in it, in no order. The topics that the caller may not
         /// describe share one entry.
         pub topics: Vec<DescribedTopicSpace>,
+        /// The first directory on the same file system, if that is another directory. Both have the
+        /// same free space.
+        pub shares_with: Option<DirectoryId> where version >= 1,
     }
 
     /// The replicas of one topic in one log directory.

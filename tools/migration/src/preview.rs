@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use futures_util::future::LocalBoxFuture;
+use futures_util::future::{LocalBoxFuture, join_all};
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, Offset, TopicId};
+use thalweg_operations::cluster::writable_bytes;
 use thalweg_operations::migration::FindingKind;
 use thalweg_operations::{Failure, values};
 use thalweg_protocol::batch::BatchReader;
@@ -278,7 +279,8 @@ impl Planning<'_> {
 
     async fn check_space(&mut self) -> Result<(), Failure> {
         let brokers = self.admin.survey().await?.cluster.brokers;
-        let free: u64 = brokers.iter().flat_map(|it| &it.directories).map(|it| it.free_bytes).sum();
+        let rooms = brokers.iter().map(|broker| writable_bytes(self.admin, broker));
+        let free: u64 = join_all(rooms).await.into_iter().sum();
         if self.needed_bytes > free {
             self.preview.warnings.push(format!(
                 "the new mirrors need about {} with their replicas, and the target has {} free; \

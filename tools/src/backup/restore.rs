@@ -80,6 +80,7 @@ impl RestoreArgs {
 
         let mut restoration = Restoration::begin(&self.data_dir, BrokerId::new(self.node_id))
             .map_err(|error| failure(&error))?;
+        restoration.check_room(manifest.bytes()).map_err(|error| failure(&error))?;
         let progress = BackupProgress::new(manifest.bytes(), console);
         let partitions: Vec<_> = manifest.partitions().collect();
         let has_lost_range = AtomicBool::new(false);

@@ -145,17 +145,17 @@ impl<'a> Layout<'a> {
         }
         for replica in &partition.replicas {
             let broker = replica.broker;
+            let disk = self.measurements.located(replica);
             if partition.is_leaving(broker) {
                 if !entry.is_stuck(self.image) {
-                    self.capacity
-                        .release(replica, self.measurements.stored(topic_partition, broker));
+                    self.capacity.release(&disk, self.measurements.stored(topic_partition, broker));
                 }
                 continue;
             }
             // A replica that no report lists seems to lack everything, even if it is in sync.
             if partition.is_added(broker) || !partition.isr.contains(&broker) {
                 let missing = self.measurements.missing(topic_partition, partition, broker);
-                self.capacity.reserve(replica, entry.topic, missing);
+                self.capacity.reserve(&disk, entry.topic, missing);
             }
             let is_copying = partition.is_added(broker)
                 && !partition.isr.contains(&broker)
@@ -261,8 +261,8 @@ impl<'a> Layout<'a> {
         let copy = Replica { broker: target, directory: DirectoryId::NONE };
         self.capacity.reserve(&copy, entry.topic, bytes);
         if let Some(replica) = source.and_then(|broker| partition.replica(broker)) {
-            self.capacity
-                .release(replica, self.measurements.stored(topic_partition, replica.broker));
+            let bytes = self.measurements.stored(topic_partition, replica.broker);
+            self.capacity.release(&self.measurements.located(replica), bytes);
         }
         for tally in [&mut self.replicas, &mut self.topics[entry.position].replicas] {
             tally.add(target);
@@ -349,8 +349,9 @@ impl<'a> Layout<'a> {
     /// Whether a move may fill its target up to 85 %, and reach a limit of bytes there. Ending the
     /// outage of a disk is worth as much as a repair.
     fn is_pressing(&self, source: Option<&Replica>, reason: MoveReason) -> bool {
-        let ends_outage =
-            reason == MoveReason::Disk && source.is_some_and(|it| self.capacity.is_exhausted(it));
+        let is_exhausted =
+            |replica| self.capacity.is_exhausted(&self.measurements.located(replica));
+        let ends_outage = reason == MoveReason::Disk && source.is_some_and(is_exhausted);
         is_repair(reason) || ends_outage
     }
 

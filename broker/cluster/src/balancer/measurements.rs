@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use thalweg_protocol::{BrokerId, TopicPartition};
+use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
 use thalweg_runtime::Monotonic;
 
 use super::fullness::{Fullness, FullnessMarks};
-use crate::metadata::image::{Image, Partition};
+use crate::metadata::image::{Image, Partition, Replica};
 use crate::space::LimitRoom;
-use crate::usage::{BrokerFullness, BrokerUsage, DiskUsage};
+use crate::usage::{BrokerFullness, BrokerUsage, DiskUsage, listed_disk};
 
 #[derive(Debug, Default)]
 pub(super) struct Measurements {
@@ -24,6 +24,7 @@ pub(super) struct Measurement {
     incarnation: u64,
     pub(super) received_at: Monotonic,
     pub(super) disks: Vec<DiskUsage>,
+    shared: Vec<(DirectoryId, DirectoryId)>,
     /// The bytes of the listed replicas.
     pub(super) replicas: BTreeMap<TopicPartition, u64>,
     /// An upper bound for the size of each replica that the report does not list.
@@ -36,6 +37,7 @@ impl Measurements {
             incarnation: usage.incarnation,
             received_at: now,
             disks: usage.disks,
+            shared: usage.shared,
             replicas: usage.replicas.into_iter().collect(),
             other_replica_bytes_max: usage.other_replica_bytes_max,
         };
@@ -53,6 +55,12 @@ impl Measurements {
 
     pub(super) fn of(&self, broker: BrokerId) -> Option<&Measurement> {
         self.brokers.get(&broker)
+    }
+
+    /// The replica with the id under which its broker's report lists its disk.
+    pub(super) fn located(&self, replica: &Replica) -> Replica {
+        let shared = self.of(replica.broker).map_or(&[][..], |report| report.shared.as_slice());
+        Replica { broker: replica.broker, directory: listed_disk(shared, replica.directory) }
     }
 
     /// The bytes that a new replica has to copy, at most. `None` without a leader that has
@@ -112,7 +120,7 @@ impl Measurements {
     ) -> LimitRoom {
         let is_on_disk = |partition: TopicPartition| {
             let replica = image.partition(partition).and_then(|entry| entry.replica(broker));
-            replica.is_some_and(|replica| replica.directory == disk.directory)
+            replica.is_some_and(|replica| self.located(replica).directory == disk.directory)
         };
         let listed = self.of(broker).into_iter().flat_map(|report| &report.replicas);
         let on_disk = listed.filter(|(partition, _)| is_on_disk(**partition));
@@ -160,6 +168,7 @@ impl Measurements {
         self.relieved_at.extend(entry.leaving().map(|broker| (broker, now)));
         for replica in entry.adding().filter_map(|broker| entry.replica(broker)) {
             let missing = self.missing(topic_partition, entry, replica.broker);
+            let replica = self.located(replica);
             let Some(report) = self.brokers.get_mut(&replica.broker) else { continue };
             *report.replicas.entry(topic_partition).or_default() += missing;
             for disk in report.disks.iter_mut().filter(|disk| disk.directory == replica.directory) {

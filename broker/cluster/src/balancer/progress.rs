@@ -11,6 +11,7 @@ use super::oversight::stalled_target;
 use super::report::{BalanceReport, MoveProgress};
 use crate::controller::{MoveWait, check_finish};
 use crate::metadata::image::{Image, Partition, Topic};
+use crate::usage::DiskUsage;
 
 /// The time after which a move whose targets get no bytes counts as waiting.
 const IDLE_MAX: Duration = Duration::from_mins(1);
@@ -73,7 +74,8 @@ impl ProgressSamples {
             }
             let is_idle =
                 sample.is_some_and(|sample| sample.at.since(sample.copied_at) >= IDLE_MAX);
-            let waits_for = waits_for(image, topic, partition, is_idle);
+            let waits_for = lacks_room(measurements, *topic_partition, partition)
+                .or_else(|| waits_for(image, topic, partition, is_idle));
             let rate = sample.filter(|_| waits_for.is_none()).map(|it| it.bytes_per_second);
             *counts.entry(reason).or_default() += 1;
             moves.push(MoveProgress {
@@ -111,6 +113,24 @@ impl Sample {
             if next.bytes_copied == self.bytes_copied { self.copied_at } else { next.at };
         Self { bytes_per_second: former.midpoint(rate), copied_at, ..next }
     }
+}
+
+/// Names a broker that pauses its copy for an operator's move, or is about to.
+fn lacks_room(
+    measurements: &Measurements,
+    topic_partition: TopicPartition,
+    partition: &Partition,
+) -> Option<String> {
+    let pauses = |broker| {
+        let listed = measurements.located(partition.replica(broker)?).directory;
+        let disk = measurements.of(broker)?.disks.iter().find(|disk| disk.directory == listed)?;
+        let missing = measurements.missing(topic_partition, partition, broker);
+        (missing > disk.room_below(DiskUsage::PAUSE_PERCENT)).then_some(broker)
+    };
+    let broker = partition.adding().filter(|it| partition.is_ordered_copy(*it)).find_map(pauses)?;
+    Some(format!(
+        "broker {broker} lacks the room for the rest of the copy: free space there, or cancel the move"
+    ))
 }
 
 fn waits_for(image: &Image, topic: &Topic, partition: &Partition, is_idle: bool) -> Option<String> {

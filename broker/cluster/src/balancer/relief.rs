@@ -47,7 +47,9 @@ fn overfull_disks<'a>(layout: &Layout<'a>) -> Vec<OverfullDisk<'a>> {
         for usage in report.disks.iter().copied().filter(|it| is_due(layout.image, broker, it)) {
             let mut replicas = layout.listed_replicas(broker);
             replicas.retain(|(entry, _)| {
-                entry.partition.replica(broker).is_some_and(|it| it.directory == usage.directory)
+                let replica = entry.partition.replica(broker);
+                replica
+                    .is_some_and(|it| layout.measurements.located(it).directory == usage.directory)
             });
             disks.push(OverfullDisk { broker, usage, replicas });
         }

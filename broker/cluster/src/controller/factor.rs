@@ -13,6 +13,7 @@ use super::{Refusal, Rules, moves, replicas};
 use crate::metadata::image::{Factor, Image, Topic};
 use crate::metadata::moves::{Move, MoveReason};
 use crate::metadata::record::MetadataRecord;
+use crate::space::CopyRoom;
 
 /// An operator's change of the number of replicas of one partition.
 #[derive(Clone, Copy, Debug)]
@@ -69,6 +70,24 @@ pub(super) fn start_moves(
         records.extend(draft.finish());
     }
     records
+}
+
+/// Refuses a change of the factor whose new replicas do not fit on their brokers.
+pub(super) fn check_room(
+    image: &Image,
+    before: &Topic,
+    after: &Topic,
+    rules: &Rules,
+) -> Result<(), Refusal> {
+    let mut room = CopyRoom::new(image, &rules.usage);
+    for (old, new) in before.partitions.iter().zip(after.partitions.iter()) {
+        room.admit_replicas(before, old, new.brokers()).map_err(|reason| Refusal::Placement {
+            name: before.name.clone(),
+            partition: old.index,
+            reason,
+        })?;
+    }
+    Ok(())
 }
 
 /// The topic's factor after these resizes. A single partition with fewer replicas lowers it, so

@@ -16,6 +16,7 @@ use crate::metadata::field::{fields, variants};
 use crate::metadata::image::{Image, Partition, PartitionEpoch, Topic};
 use crate::metadata::moves::{Move, MoveReason};
 use crate::metadata::record::MetadataRecord;
+use crate::space::CopyRoom;
 
 fields! {
     /// The part of a request that concerns one partition.
@@ -61,10 +62,11 @@ pub(crate) fn move_replicas(
 ) -> Result<(Vec<MetadataRecord>, Each<bool>), Refusal> {
     let mut plan = ControllerPlan::on(image);
     let mut topics: BTreeMap<TopicId, Vec<Effect>> = BTreeMap::new();
+    let mut room = CopyRoom::new(image, &rules.usage);
     let results = plan.each(orders, |now, order| {
         let (topic, partition) = replicas::find(now, order.partition)?;
         let mut draft = PartitionDraft::new(topic, partition);
-        let effect = carry_out(now, topic, order, rules, &mut draft)?;
+        let effect = carry_out(now, topic, order, rules, &mut room, &mut draft)?;
         let record = draft.finish();
         let is_changed = record.is_some();
         if let Some(effect) = effect.filter(|_| is_changed) {
@@ -123,6 +125,7 @@ fn carry_out(
     topic: &Topic,
     order: &MoveOrder,
     rules: &Rules,
+    room: &mut CopyRoom<'_>,
     draft: &mut PartitionDraft<'_>,
 ) -> Result<Option<Effect>, Refusal> {
     let partition = draft.entry();
@@ -164,6 +167,9 @@ fn carry_out(
         }
     };
     check_target(image, topic, partition, &to, reason, rules).map_err(refuse)?;
+    if reason.is_manual() {
+        room.admit_replicas(topic, partition, to.iter().copied()).map_err(refuse)?;
+    }
     let finished = moves::start(image, topic, to, reason, draft);
     // An operator may also name the brokers that the partition has, which is no move.
     if matches!(order.action, MoveAction::Start { reason: MoveReason::Manual, .. })

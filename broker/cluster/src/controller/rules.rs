@@ -8,7 +8,7 @@ use thalweg_protocol::{BrokerId, ProducerId};
 use crate::metadata::cluster_settings::Balance;
 use crate::metadata::image::{Image, Topic};
 use crate::metadata::record::METADATA_VERSION;
-use crate::usage::BrokerFullness;
+use crate::usage::{BrokerFullness, UsageReports};
 
 /// The maximum number of partitions of one topic.
 const PARTITIONS_PER_TOPIC_MAX: i32 = 10_000;
@@ -52,6 +52,8 @@ pub struct Rules {
     pub balance_first: Balance,
     /// How full the brokers are, as the balancer has last measured. The metadata has no sizes.
     pub fullness: BTreeMap<BrokerId, BrokerFullness>,
+    /// The sizes against which ordered copies are checked.
+    pub usage: UsageReports,
 }
 
 impl Rules {
@@ -76,6 +78,7 @@ impl Rules {
             metadata_version_first: config.initial_metadata_version.unwrap_or(METADATA_VERSION),
             balance_first: config.initial_balance,
             fullness: BTreeMap::new(),
+            usage: UsageReports::default(),
         }
     }
 

@@ -187,6 +187,7 @@ pub(crate) fn alter(
             let differs = |partition: &Partition| partition.replicas.len() != factor;
             plan.add(replicas::set_factor(image, topic, factor, rules, differs))?;
         }
+        factor::check_room(image, topic, find(plan.image(), &asked.name)?, rules)?;
         let stored = topic.factor.map(|_| Factor::new(factor, false));
         plan.add(Vec::from_iter(stored.and_then(|factor| replicas::factor_record(topic, factor))))?;
     } else if how == FactorChange::ByMoves {

@@ -333,6 +333,7 @@ impl ControllerService {
             }
             ClusterCall::ReportUsage(usage) => {
                 self.liveness.locked().reported(&usage);
+                self.metadata().set_usage(usage.clone());
                 self.balancer.post_usage(&self.image(), usage, self.now());
                 ClusterReply::Time(self.options.clock.wall())
             }

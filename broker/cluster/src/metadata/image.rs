@@ -261,6 +261,13 @@ impl Partition {
             && self.replica(broker).is_some()
     }
 
+    /// Whether the broker is still copying a replica that an operator's move has added.
+    pub fn is_ordered_copy(&self, broker: BrokerId) -> bool {
+        self.moving.as_ref().is_some_and(|moving| moving.reason.is_manual())
+            && self.is_added(broker)
+            && !self.isr.contains(&broker)
+    }
+
     pub fn is_leaving(&self, broker: BrokerId) -> bool {
         self.moving.as_ref().is_some_and(|moving| !moving.to.contains(&broker))
             && self.replica(broker).is_some()

@@ -9,7 +9,7 @@ fields! {
     /// A *stop* refuses new records of some topics, and never deletes a record.
     pub struct SpaceStop {
         pub directory: DirectoryId,
-        /// The path of that directory, for messages.
+        /// The path of the first directory on the same file system.
         pub path: String,
         pub cause: StopCause,
     }

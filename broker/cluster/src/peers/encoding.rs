@@ -10,8 +10,11 @@ use thalweg_protocol::{ErrorCode, encode_enum};
 use super::{ClusterCall, ClusterReply};
 use crate::metadata::field::MetadataField;
 
-/// The version of calls and replies. `decode` refuses every other version.
+/// The version of calls and replies. `decode` refuses every unknown version.
 const VERSION: u16 = 1;
+
+/// The version of a usage report with shared disks, which brokers send from metadata version 9 on.
+const SHARED_DISKS_VERSION: u16 = 2;
 
 encode_enum! {
     MetadataField: ClusterCall as u8 {
@@ -80,40 +83,47 @@ impl ClusterCall {
 
     /// Encodes the call as the body of a request.
     pub fn encode(&self) -> Bytes {
-        encode(self)
+        let has_shared = matches!(self, Self::ReportUsage(usage) if !usage.shared.is_empty());
+        encode(self, if has_shared { SHARED_DISKS_VERSION } else { VERSION })
     }
 
     /// Decodes the body of a request.
     pub fn decode(body: Bytes) -> Result<Self, DecodeError> {
-        decode(body, "cluster call")
+        decode(body, "cluster call", SHARED_DISKS_VERSION)
     }
 }
 
 impl ClusterReply {
     /// Encodes the reply as the body of a response.
     pub fn encode(&self) -> Bytes {
-        encode(self)
+        encode(self, VERSION)
     }
 
     /// Decodes the body of a response.
     pub fn decode(body: Bytes) -> Result<Self, DecodeError> {
-        decode(body, "cluster reply")
+        decode(body, "cluster reply", VERSION)
     }
 }
 
-fn encode(value: &impl MetadataField) -> Bytes {
+fn encode(value: &impl MetadataField, version: u16) -> Bytes {
     let mut writer = Writer::new();
-    writer.u16(VERSION);
+    writer.u16(version);
+    writer.set_version(version);
     value.encode(&mut writer);
     writer.into_bytes()
 }
 
-fn decode<T: MetadataField>(body: Bytes, what: &'static str) -> Result<T, DecodeError> {
+fn decode<T: MetadataField>(
+    body: Bytes,
+    what: &'static str,
+    version_max: u16,
+) -> Result<T, DecodeError> {
     let mut reader = Reader::new(body);
     let version = reader.u16(what)?;
-    if version != VERSION {
+    if !(VERSION..=version_max).contains(&version) {
         return Err(DecodeError::Value { what, found: i64::from(version) });
     }
+    let mut reader = reader.in_version(version);
     let value = T::decode(&mut reader, what)?;
     reader.finish(what)?;
     Ok(value)

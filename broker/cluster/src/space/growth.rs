@@ -15,7 +15,7 @@ use thalweg_safeguards::defects::{Defect, planted};
 use crate::metadata::image::Image;
 use crate::usage::DiskUsage;
 
-/// One log directory at the time of a measurement.
+/// One file system at the time of a measurement, under the id and the path of its first directory.
 #[derive(Clone, Debug)]
 pub struct MeasuredDisk {
     pub directory: DirectoryId,

@@ -41,10 +41,16 @@ impl StopsInForce {
         let floods = current.iter().filter(|(_, covered, _)| matches!(covered, Covered::Topic(_)));
         let flooded = floods.map(|(broker, _, stop)| (*broker, stop.directory)).collect();
         let needed = needed_disks(image, &flooded);
+        // The directories of one file system have copies of its stops, with the same path.
+        let of_needed =
+            current.iter().filter(|(id, _, stop)| needed.contains(&(*id, stop.directory)));
+        let needed: BTreeSet<_> = of_needed.map(|(id, _, stop)| (*id, stop.path.clone())).collect();
         let mut disks: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (broker, covered, stop) in current {
             let disk = (broker, stop.directory);
-            if matches!(covered, Covered::Pattern(_)) || needed.contains(&disk) {
+            if matches!(covered, Covered::Pattern(_))
+                || needed.contains(&(broker, stop.path.clone()))
+            {
                 disks.entry(disk).or_default().push((covered, stop.clone()));
             }
         }

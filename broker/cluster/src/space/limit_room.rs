@@ -19,11 +19,22 @@ pub struct LimitRoom {
 }
 
 impl LimitRoom {
-    /// The room on a disk with this capacity and these logs, which are not read without a limit.
+    /// The room for automatic moves to a disk with this capacity and these logs, which are not read
+    /// without a limit.
     pub fn new(image: &Image, capacity: u64, logs: impl Iterator<Item = (TopicId, u64)>) -> Self {
+        Self::below(NEAR_PERCENT, image, capacity, logs)
+    }
+
+    /// The room up to this share of each limit.
+    pub(super) fn below(
+        percent: u128,
+        image: &Image,
+        capacity: u64,
+        logs: impl Iterator<Item = (TopicId, u64)>,
+    ) -> Self {
         let limits = image.settings().topic_rules().values().filter_map(|rule| {
             let RuleDemand::Space(limit) = rule.demand else { return None };
-            let bytes = u128::from(limit.bytes_of(capacity)) * NEAR_PERCENT / 100;
+            let bytes = u128::from(limit.bytes_of(capacity)) * percent / 100;
             Some((rule.pattern.clone(), u64::try_from(bytes).unwrap_or(u64::MAX)))
         });
         let mut room = Self { limits: limits.collect() };

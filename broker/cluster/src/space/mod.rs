@@ -9,11 +9,13 @@
 //! 3. The broker reports its stops, and the controller stores them.
 //! 4. On every broker, `in_force.rs` derives from the image which partitions take no records.
 
+mod copy_room;
 mod disk_sharing;
 mod growth;
 mod in_force;
 mod limit_room;
 
+pub(crate) use copy_room::CopyRoom;
 pub use disk_sharing::{DiskSharing, LimitUse, TopicAllowance};
 pub use growth::MeasuredDisk;
 pub use in_force::StopsInForce;

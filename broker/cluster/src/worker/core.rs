@@ -19,7 +19,7 @@ use crate::metadata::replay_error::ReplayError;
 use crate::metadata::request_id::{AnsweredRequest, RequestId};
 use crate::metadata_error::{MetadataError, RequestResult};
 use crate::request::{ControllerRequest, ControllerResponse};
-use crate::usage::BrokerFullness;
+use crate::usage::{BrokerFullness, BrokerUsage};
 
 /// The number of results that are remembered. A broker repeats a request within seconds.
 const RESULTS_MAX: usize = 1_024;
@@ -67,6 +67,11 @@ impl ControllerCore {
     /// Replaces [`Rules::fullness`].
     pub(crate) fn set_fullness(&mut self, fullness: BTreeMap<BrokerId, BrokerFullness>) {
         self.rules.fullness = fullness;
+    }
+
+    /// Replaces one report in [`Rules::usage`].
+    pub(crate) fn set_usage(&mut self, usage: BrokerUsage) {
+        self.rules.usage.insert(usage);
     }
 
     /// Plans a request and commits its changes. A repeated request gets the result of the first

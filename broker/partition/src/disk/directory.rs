@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -42,6 +42,7 @@ pub struct Directory {
     /// Changes of logs, which write to the disk.
     changes: Operations,
     fault_log: LogRateLimiter,
+    is_unconfirmed: AtomicBool,
     /// Whether the new copy of a damaged log may wait for its compaction.
     pub(crate) has_new_copies: AtomicBool,
     /// Whether the local retention of tiered partitions waits for a check of their objects.
@@ -69,6 +70,7 @@ impl Directory {
             growth: arc_swap::ArcSwap::default(),
             changes: Operations::default(),
             fault_log: LogRateLimiter::default(),
+            is_unconfirmed: AtomicBool::new(false),
             has_new_copies: AtomicBool::new(false),
             awaits_object_checks: AtomicBool::new(false),
             queue_holds: OnceLock::new(),
@@ -96,6 +98,21 @@ impl Directory {
 
     pub const fn dir(&self) -> &Arc<LogDir> {
         &self.dir
+    }
+
+    /// An *unconfirmed* directory was empty at a start that lacked a disk. It may be the mount point
+    /// of that disk, so only an operator's order gives it a replica.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.is_unconfirmed.load(Ordering::Acquire)
+    }
+
+    pub fn set_unconfirmed(&self, is_unconfirmed: bool) {
+        self.is_unconfirmed.store(is_unconfirmed, Ordering::Release);
+    }
+
+    /// Whether a new replica with this priority may be created here.
+    pub fn takes_replicas(&self, priority: WritePriority) -> bool {
+        self.dir.admits(priority) && !self.is_unconfirmed()
     }
 
     /// The flusher, which syncs its logs.
@@ -206,7 +223,7 @@ pub fn refusal_of_all(
     directories: &[Arc<Directory>],
     priority: WritePriority,
 ) -> Option<(ErrorCode, String)> {
-    let takes_some = directories.iter().any(|it| it.dir().admits(priority));
+    let takes_some = directories.iter().any(|it| it.takes_replicas(priority));
     (!takes_some && !directories.is_empty()).then(|| no_directory(directories))
 }
 
@@ -216,6 +233,9 @@ pub fn no_directory(directories: &[Arc<Directory>]) -> (ErrorCode, String) {
     let refusals: Vec<_> = directories.iter().filter_map(|it| it.dir().refusal()).collect();
     let is_full = refusals.iter().any(|refusal| refusal.code() == ErrorCode::StorageFull);
     let code = if is_full { ErrorCode::StorageFull } else { ErrorCode::StorageOffline };
-    let reasons: Vec<_> = refusals.iter().map(ToString::to_string).collect();
+    let mut reasons: Vec<_> = refusals.iter().map(ToString::to_string).collect();
+    reasons.extend(directories.iter().filter(|it| it.is_unconfirmed()).map(|directory| {
+        format!("{} may be a disk that is not mounted", directory.dir().path().display())
+    }));
     (code, format!("no log directory takes new partitions: {}", reasons.join("; ")))
 }

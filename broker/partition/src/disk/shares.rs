@@ -23,6 +23,8 @@ pub struct DiskShares {
     /// A topic that appends no more than this is no flood.
     flood_bytes_min: AtomicU64,
     has_limits: AtomicBool,
+    /// The free bytes that ordered copies must leave.
+    copy_floor_bytes: AtomicU64,
     /// Whether anything was appended since the last measurement.
     is_written: AtomicBool,
     /// Whether a replica on the disk may be stopped. It spares other disks the search for those.
@@ -53,6 +55,7 @@ impl DiskShares {
             topics: Mutex::default(),
             flood_bytes_min: AtomicU64::new(u64::MAX),
             has_limits: AtomicBool::new(false),
+            copy_floor_bytes: AtomicU64::new(0),
             is_written: AtomicBool::new(false),
             stop_mark: AtomicBool::new(false),
             wanted: Notify::new(),
@@ -115,6 +118,17 @@ impl DiskShares {
         bytes > self.flood_bytes_min.load(Ordering::Relaxed)
             && share.leaves_space.load(Ordering::Relaxed)
             && bytes > self.dir.bytes_left() / 2
+    }
+
+    /// Whether a copy that somebody has ordered may append these bytes.
+    pub(crate) fn has_room_for_copy(&self, bytes: u64) -> bool {
+        let floor = self.copy_floor_bytes.load(Ordering::Relaxed);
+        bytes == 0 || floor == 0 || self.dir.bytes_left() >= floor.saturating_add(bytes)
+    }
+
+    /// Pauses ordered copies before they leave fewer free bytes than this.
+    pub fn set_copy_floor(&self, bytes: u64) {
+        self.copy_floor_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Notes that a replica on the disk is stopped.

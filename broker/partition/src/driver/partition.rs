@@ -112,6 +112,8 @@ pub struct Partition {
     share: Arc<TopicShare>,
     /// Why the metadata lets it take no records, with the remedy.
     space_stop: ArcSwapOption<String>,
+    /// See [`Partition::set_ordered_copy`].
+    is_ordered_copy: AtomicBool,
     settings: ArcSwap<PartitionSettings>,
     waiters: Waiters,
     resumed_sequences: Mutex<ResumedSequences>,
@@ -162,6 +164,7 @@ impl Partition {
             reader,
             share: parts.directory.shares().of(parts.topic_partition.topic),
             space_stop: ArcSwapOption::empty(),
+            is_ordered_copy: AtomicBool::new(false),
             directory: parts.directory,
             settings: ArcSwap::from_pointee(parts.settings),
             waiters: Waiters::default(),

@@ -98,8 +98,11 @@ pub struct PartitionTable {
 }
 
 impl PartitionTable {
-    /// An empty table of broker `me`.
+    /// An empty table of broker `me`. Finds the directories that share a disk.
     pub fn new(me: BrokerId, directories: Vec<Arc<Directory>>) -> Self {
+        for (index, directory) in directories.iter().enumerate() {
+            directory.dir().share_disk(directories[..index].iter().map(|it| &**it.dir()));
+        }
         Self {
             me,
             directories,
@@ -156,6 +159,15 @@ impl PartitionTable {
 
     pub fn directories(&self) -> &[Arc<Directory>] {
         &self.directories
+    }
+
+    /// The directories of each file system.
+    pub fn disks(&self) -> Vec<Vec<&Arc<Directory>>> {
+        let on_disk = |first: &Arc<Directory>| {
+            let id = first.dir().directory_id();
+            self.directories.iter().filter(|other| other.dir().disk_id() == id).collect::<Vec<_>>()
+        };
+        self.directories.iter().map(on_disk).filter(|disk| !disk.is_empty()).collect()
     }
 
     /// See [`LogDir::has_current_settings`](thalweg_storage::LogDir::has_current_settings).
@@ -347,6 +359,14 @@ impl PartitionTable {
     pub fn held_by(&self, directory: DirectoryId) -> Vec<Arc<Partition>> {
         let mut held = self.online();
         held.retain(|partition| partition.dir().directory_id() == directory);
+        held
+    }
+
+    /// The open replicas in all directories with this
+    /// [`disk_id`](thalweg_storage::LogDir::disk_id).
+    pub fn on_disk(&self, disk: DirectoryId) -> Vec<Arc<Partition>> {
+        let mut held = self.online();
+        held.retain(|partition| partition.dir().disk_id() == disk);
         held
     }
 

@@ -395,6 +395,7 @@ impl Assignment {
         let leader = entry.leader;
         let epoch = entry.leader_epoch;
         partition.set_joining(!entry.isr.contains(&self.options.broker));
+        partition.set_ordered_copy(entry.is_ordered_copy(self.options.broker));
         partition.set_head(wanted.head);
         partition.set_pending_markers(&wanted.pending_markers);
         let (taken, fetch_from) = if leader == self.options.broker {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_cluster::{Image, Partition, Topic};
-use thalweg_partition::PartitionTable;
+use thalweg_partition::{Directory, PartitionTable};
 use thalweg_protocol::{DirectoryId, TopicPartition};
 
 /// The replicas whose disk, folder or log is missing or unusable. Complete once the logs of this
@@ -55,6 +55,29 @@ pub fn replicas_on_former_disks(image: &Image, table: &PartitionTable) -> BTreeS
         }
     }
     former
+}
+
+/// The directories that may be the mount point of a missing disk: those without a replica or an
+/// order. None if no disk is missing, or if all disks were exchanged.
+pub(super) fn possible_mount_points<'a>(
+    image: &Image,
+    table: &'a PartitionTable,
+) -> Vec<&'a Arc<Directory>> {
+    let used: BTreeSet<_> = image.partitions().filter_map(|(_, it)| directory(it, table)).collect();
+    let (known, mut empty): (Vec<_>, Vec<_>) =
+        table.directories().iter().partition(|it| used.contains(&it.dir().directory_id()));
+    if known.len() == used.len() {
+        return Vec::new();
+    }
+    if known.is_empty() {
+        // The first directory has the metadata, so it is no mount point unless it is new.
+        if empty.first().is_none_or(|first| first.dir().is_new()) {
+            return Vec::new();
+        }
+        empty.remove(0);
+    }
+    empty.retain(|directory| directory.dir().incoming().is_empty());
+    empty
 }
 
 /// Whether this broker's replica is in a log directory that this start does not have.

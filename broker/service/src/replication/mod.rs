@@ -86,5 +86,5 @@ pub use placement::MetadataPlacement;
 pub use repairs::uncompacted;
 pub(crate) use trash::purge_detail;
 pub use trash::{Purger, measure_trash};
-pub use usage::{measure_usage, sync_median, usable_bytes};
+pub use usage::{disk_usage, measure_usage, sync_median, usable_bytes};
 pub use witnesses::Witnesses;

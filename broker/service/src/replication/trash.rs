@@ -20,7 +20,7 @@ use thalweg_storage::LogDir;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::holds::HoldAges;
-use super::usage::empty_disk;
+use super::usage::disk_usage;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -32,22 +32,20 @@ const REMOVAL_WAIT_MAX: Duration = Duration::from_secs(30);
 
 const REMOVAL_POLL: Duration = Duration::from_millis(100);
 
-/// The log directories that are not offline, each with its part of the trash. Never touches a disk.
+/// The disks that are not offline, each with its part of the trash. Never touches a disk.
 pub fn measure_trash(table: &PartitionTable, image: &Image) -> Vec<TrashOnDisk> {
     let measure = |dir: &LogDir| {
-        let mut usage = empty_disk(dir)?;
+        let usage = disk_usage(table, dir)?;
         let mut bytes: BTreeMap<_, u64> = BTreeMap::new();
-        for partition in table.held_by(usage.directory) {
+        for partition in table.on_disk(dir.disk_id()) {
             let topic = partition.topic_partition().topic;
-            let size = partition.reader().bytes_on_disk();
-            usage.log_bytes += size;
             if image.is_trashed(topic) {
-                *bytes.entry(topic).or_default() += size;
+                *bytes.entry(topic).or_default() += partition.reader().bytes_on_disk();
             }
         }
         Some(TrashOnDisk { usage, is_read_only: dir.is_full(), bytes })
     };
-    table.directories().iter().filter_map(|directory| measure(directory.dir())).collect()
+    table.disks().iter().filter_map(|disk| disk.iter().find_map(|it| measure(it.dir()))).collect()
 }
 
 /// The text of a purge in the audit log.

@@ -1,9 +1,10 @@
 //! Measures this broker's disks and replicas for the controller.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_cluster::{BrokerUsage, DiskUsage, Image};
-use thalweg_partition::PartitionTable;
+use thalweg_cluster::{BrokerUsage, DiskUsage, Image, SAFE_DEFAULTS_SINCE};
+use thalweg_partition::{Directory, PartitionTable};
 use thalweg_storage::LogDir;
 
 /// The usage of this start of the broker, without the brokers that it cannot reach. Never touches a
@@ -11,19 +12,21 @@ use thalweg_storage::LogDir;
 pub fn measure_usage(table: &PartitionTable, image: &Image, incarnation: u64) -> BrokerUsage {
     let mut usage = BrokerUsage::new(table.me(), incarnation);
     usage.sync_median = sync_median(table);
-    // The controller must not plan copies for a disk that is being emptied.
-    let staying = table.directories().iter().filter(|it| !it.dir().is_draining());
-    usage.disks = staying.filter_map(|it| empty_disk(it.dir())).collect();
-    let mut sizes = Vec::new();
-    for partition in table.online() {
-        let directory = partition.dir().directory_id();
-        let bytes = partition.reader().bytes_on_disk();
-        if let Some(disk) = usage.disks.iter_mut().find(|disk| disk.directory == directory) {
-            disk.log_bytes += bytes;
+    for disk in table.disks() {
+        // The controller must not plan copies for a directory that would not get them.
+        let is_open = |it: &&&Arc<Directory>| !it.dir().is_draining() && !it.is_unconfirmed();
+        let listed = disk.iter().filter(is_open).find_map(|it| disk_usage(table, it.dir()));
+        let Some(listed) = listed else { continue };
+        usage.disks.push(listed);
+        if image.metadata_version() >= SAFE_DEFAULTS_SINCE {
+            let ids = disk.iter().map(|directory| directory.dir().directory_id());
+            let further = ids.filter(|id| *id != listed.directory);
+            usage.shared.extend(further.map(|id| (id, listed.directory)));
         }
-        sizes.push((partition.topic_partition(), bytes));
     }
-    usage.list_replicas(image, sizes);
+    let replicas = table.online();
+    let sizes = replicas.iter().map(|it| (it.topic_partition(), it.reader().bytes_on_disk()));
+    usage.list_replicas(image, sizes.collect());
     usage
 }
 
@@ -40,6 +43,10 @@ pub fn usable_bytes(dir: &LogDir) -> Option<u64> {
     Some(if dir.is_full() { 0 } else { space.free.saturating_sub(dir.free_bytes_min()) })
 }
 
-pub(super) fn empty_disk(dir: &LogDir) -> Option<DiskUsage> {
-    Some(DiskUsage { directory: dir.directory_id(), log_bytes: 0, free_bytes: usable_bytes(dir)? })
+/// The space of the directory's file system. `None` if the directory is offline.
+pub fn disk_usage(table: &PartitionTable, dir: &LogDir) -> Option<DiskUsage> {
+    let free_bytes = usable_bytes(dir)?;
+    let replicas = table.on_disk(dir.disk_id());
+    let log_bytes = replicas.iter().map(|replica| replica.reader().bytes_on_disk()).sum();
+    Some(DiskUsage { directory: dir.directory_id(), log_bytes, free_bytes })
 }

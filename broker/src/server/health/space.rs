@@ -1,5 +1,7 @@
 //! Measures the logs of each disk for the forecast of its space.
 
+use std::sync::Arc;
+
 use thalweg_cluster::{Image, MetadataHandle};
 use thalweg_partition::{Directory, FORECAST_INTERVAL, Forecaster, MeasuredLog, PartitionTable};
 use thalweg_runtime::Clock;
@@ -11,14 +13,29 @@ pub(in crate::server) async fn forecast_space(
     metadata: &MetadataHandle,
     clock: &dyn Clock,
 ) {
-    let mut disks: Vec<_> =
-        table.directories().iter().map(|directory| (directory, Forecaster::default())).collect();
+    let forecasters = |directories: Vec<_>| {
+        let of_each = directories.into_iter().map(|directory| (directory, Forecaster::default()));
+        (of_each.collect::<Vec<(&Arc<Directory>, _)>>(), Forecaster::default())
+    };
+    let mut disks: Vec<_> = table.disks().into_iter().map(forecasters).collect();
     loop {
-        for (directory, forecaster) in &mut disks {
-            let logs = logs_in_sync(table, directory, &metadata.image());
-            let usable = usable_bytes(directory.dir()).unwrap_or(0);
-            directory.set_forecast(forecaster.measure(&logs, usable, clock.now()));
-            directory.set_growth(forecaster.growth());
+        // The growth is shown for each directory, and their logs fill the disk together.
+        for (directories, of_disk) in &mut disks {
+            let usable = directories.iter().find_map(|(it, _)| usable_bytes(it.dir())).unwrap_or(0);
+            let mut all_logs = Vec::new();
+            let mut forecast = None;
+            for (directory, forecaster) in &mut *directories {
+                let logs = logs_in_sync(table, directory, &metadata.image());
+                forecast = forecaster.measure(&logs, usable, clock.now());
+                directory.set_growth(forecaster.growth());
+                all_logs.extend(logs);
+            }
+            if directories.len() > 1 {
+                forecast = of_disk.measure(&all_logs, usable, clock.now());
+            }
+            for (directory, _) in &*directories {
+                directory.set_forecast(forecast.clone());
+            }
         }
         tokio::time::sleep(FORECAST_INTERVAL).await;
     }

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join_all, select_all};
 use thalweg_cluster::request::ReportSpaceStops;
 use thalweg_cluster::{
     DiskSharing, DiskUsage, Image, LimitUse, MeasuredDisk, MetadataHandle, SpaceStop, StopCause,
@@ -23,6 +23,7 @@ use thalweg_metrics::amount;
 use thalweg_partition::{Directory, PartitionTable};
 use thalweg_protocol::{BrokerEpoch, DirectoryId};
 use thalweg_runtime::Outage;
+use thalweg_storage::LogDir;
 use thalweg_units::readable_size;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -35,7 +36,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The stops that this broker has decided, by directory.
+/// The stops that this broker has decided, by disk.
 type Decided = watch::Sender<BTreeMap<DirectoryId, Vec<SpaceStop>>>;
 
 pub(in crate::server) struct StopDriver {
@@ -48,7 +49,8 @@ pub(in crate::server) struct StopDriver {
 /// The measurements of one disk.
 struct WatchedDisk<'a> {
     table: &'a PartitionTable,
-    directory: &'a Directory,
+    /// All directories on the file system. The first gives the disk its id, path and metrics.
+    directories: Vec<&'a Arc<Directory>>,
     sharing: DiskSharing,
     /// The stops that this broker's leaders know from the metadata.
     obeyed: Vec<SpaceStop>,
@@ -72,19 +74,15 @@ impl StopDriver {
         let image = self.metadata.image();
         let mut stops = BTreeMap::new();
         let mut disks = Vec::new();
-        for directory in self.table.directories() {
-            let id = directory.dir().directory_id();
-            let sharing = DiskSharing::resume(&image, self.table.me(), id);
-            stops.insert(id, sharing.stops().to_vec());
+        for directories in self.table.disks() {
+            let sharing =
+                DiskSharing::resume(&image, self.table.me(), directories[0].dir().disk_id());
             let obeyed = sharing.stops().to_vec();
             let shown_patterns = BTreeSet::new();
-            disks.push(WatchedDisk {
-                table: &self.table,
-                directory,
-                sharing,
-                obeyed,
-                shown_patterns,
-            });
+            let disk =
+                WatchedDisk { table: &self.table, directories, sharing, obeyed, shown_patterns };
+            stops.insert(disk.first().dir().disk_id(), disk.stops_of_directories());
+            disks.push(disk);
         }
         drop(image);
         let decided = watch::Sender::new(stops);
@@ -93,9 +91,9 @@ impl StopDriver {
     }
 
     async fn watch(&self, mut disk: WatchedDisk<'_>, decided: &Decided) {
-        let id = disk.directory.dir().directory_id();
+        let id = disk.first().dir().disk_id();
         let mut applied = self.table.watch_image_applied();
-        while !disk.directory.dir().is_offline() {
+        while disk.online().next().is_some() {
             let time = Instant::now();
             let applied_index = *applied.borrow_and_update();
             let image = self.metadata.image();
@@ -103,12 +101,14 @@ impl StopDriver {
                 disk.obeyed = image.space_stops(self.table.me()).to_vec();
             }
             let last = LastMeasurement { time, usage: disk.measure(&image), index: applied_index };
-            decided.send_modify(|stops| drop(stops.insert(id, disk.sharing.stops().to_vec())));
+            decided.send_modify(|stops| drop(stops.insert(id, disk.stops_of_directories())));
             sleep((time.elapsed() * 9).min(PAUSE_MAX)).await;
             self.wait_until_due(&disk, &last, image, &mut applied).await;
         }
-        disk.directory.shares().end_measurement(None, false, Vec::new());
-        disk.directory.metrics().space_stops.set(0);
+        for directory in &disk.directories {
+            directory.shares().end_measurement(None, false, Vec::new());
+        }
+        disk.first().metrics().space_stops.set(0);
         decided.send_modify(|stops| drop(stops.remove(&id)));
     }
 
@@ -122,8 +122,9 @@ impl StopDriver {
         let mut ticks = tokio::time::interval_at(last.time + INTERVAL, INTERVAL);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
+            let wanted = disk.directories.iter().map(|it| Box::pin(it.shares().wanted()));
             tokio::select! {
-                () = disk.directory.shares().wanted() => return,
+                _ = select_all(wanted) => return,
                 Ok(()) = applied.changed() => {
                     let former = std::mem::replace(&mut image, self.metadata.image());
                     let has_same_settings = std::ptr::eq(former.settings(), image.settings());
@@ -162,18 +163,34 @@ impl StopDriver {
 }
 
 impl WatchedDisk<'_> {
+    fn first(&self) -> &Directory {
+        self.directories[0]
+    }
+
+    fn online(&self) -> impl Iterator<Item = &LogDir> {
+        self.directories.iter().map(|it| &**it.dir()).filter(|dir| !dir.is_offline())
+    }
+
     fn free_bytes(&self) -> u64 {
-        let dir = self.directory.dir();
-        if dir.is_full() { 0 } else { dir.bytes_left() }
+        self.online().map(|dir| if dir.is_full() { 0 } else { dir.bytes_left() }).min().unwrap_or(0)
+    }
+
+    /// The metadata knows only the directory of a replica, so each directory gets all stops.
+    fn stops_of_directories(&self) -> Vec<SpaceStop> {
+        let mut copies = Vec::new();
+        for directory in self.directories.iter().map(|it| it.dir().directory_id()) {
+            let stops = self.sharing.stops().iter();
+            copies.extend(stops.map(|stop| SpaceStop { directory, ..stop.clone() }));
+        }
+        copies
     }
 
     /// Whether a tick measures the disk. `index` is that of the last applied image.
     fn is_due(&self, last: &LastMeasurement, index: u64) -> bool {
         let has_limits = !self.sharing.limits().is_empty();
-        let stops_floods = self.sharing.flood_bytes_min().is_some();
         let usage = last.usage;
         let free_bytes = self.free_bytes();
-        let has_changed = self.directory.shares().is_written()
+        let has_changed = self.directories.iter().any(|it| it.shares().is_written())
             || free_bytes != usage.free_bytes
             || index != last.index;
         let is_urgent = has_limits
@@ -181,17 +198,21 @@ impl WatchedDisk<'_> {
             || usage.free_bytes.saturating_sub(free_bytes) > usage.free_bytes / 16;
         // The space of a deleted segment is free only once its readers have finished.
         !self.sharing.stops().is_empty()
-            || self.directory.dir().is_offline()
-            || (has_limits || stops_floods)
-                && has_changed
-                && (is_urgent || last.time.elapsed() >= RELAXED_INTERVAL)
+            || self.online().next().is_none()
+            || has_changed && (is_urgent || last.time.elapsed() >= RELAXED_INTERVAL)
     }
 
     fn measure(&mut self, image: &Image) -> DiskUsage {
-        let dir = self.directory.dir();
-        let shares = self.directory.shares().begin_measurement();
-        let appended = shares.iter().map(|(topic, share)| (*topic, share.unmeasured())).collect();
-        let replicas = self.table.held_by(dir.directory_id());
+        let dir = self.first().dir();
+        let mut shares = Vec::new();
+        let mut appended: BTreeMap<_, u64> = BTreeMap::new();
+        for (topic, share) in self.directories.iter().flat_map(|it| it.shares().begin_measurement())
+        {
+            let bytes = share.unmeasured();
+            *appended.entry(topic).or_default() += bytes;
+            shares.push((topic, share, bytes));
+        }
+        let replicas = self.table.on_disk(dir.disk_id());
         let disk = MeasuredDisk {
             directory: dir.directory_id(),
             path: dir.path().display().to_string(),
@@ -203,16 +224,19 @@ impl WatchedDisk<'_> {
             appended,
         };
         let former = self.sharing.stops().to_vec();
-        let mut allowances = self.sharing.measure(image, &disk, &self.obeyed);
-        for (topic, share) in shares {
+        let allowances = self.sharing.measure(image, &disk, &self.obeyed);
+        for (topic, share, measured) in shares {
             let TopicAllowance { bytes_left, leaves_space } =
-                allowances.remove(&topic).unwrap_or_default();
-            share.renew(disk.appended[&topic], bytes_left, leaves_space);
+                allowances.get(&topic).cloned().unwrap_or_default();
+            share.renew(measured, bytes_left, leaves_space);
         }
         let limits = self.sharing.limits();
-        let near = limits.iter().filter(|limit| limit.is_near()).map(in_words).collect();
+        let near: Vec<_> = limits.iter().filter(|limit| limit.is_near()).map(in_words).collect();
         let flood_bytes_min = self.sharing.flood_bytes_min();
-        self.directory.shares().end_measurement(flood_bytes_min, !limits.is_empty(), near);
+        for directory in &self.directories {
+            directory.shares().end_measurement(flood_bytes_min, !limits.is_empty(), near.clone());
+            directory.shares().set_copy_floor(disk.usage().copy_floor());
+        }
         self.log_changes(image, &former);
         self.show(image);
         disk.usage()
@@ -237,10 +261,10 @@ impl WatchedDisk<'_> {
     }
 
     fn show(&mut self, image: &Image) {
-        let metrics = self.directory.metrics();
+        let metrics = self.directories[0].metrics();
         let mut in_force = 0;
         if !self.sharing.stops().is_empty() {
-            let directory = self.directory.dir().directory_id();
+            let directory = self.first().dir().directory_id();
             in_force = StopsInForce::of(image).count_on(self.table.me(), directory);
         }
         metrics.space_stops.set(amount(in_force as u64));

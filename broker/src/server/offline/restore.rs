@@ -16,7 +16,7 @@ use thalweg_cluster::{
     Configs, ExportedAccess, FileMetadataLog, FileMetadataLogOptions, MetadataLogError, Refusal,
     RestoredCluster, RestoredTopic, plan_restoration,
 };
-use thalweg_config::{BrokerConfig, METADATA_FOLDER};
+use thalweg_config::{BrokerConfig, METADATA_FOLDER, default_free_bytes_min};
 use thalweg_groups::{Name, Save};
 use thalweg_partition::PartitionSettings;
 use thalweg_protocol::batch::BatchReader;
@@ -32,6 +32,7 @@ use thalweg_storage::{
     AppendError, DirectoryOwner, Log, LogDir, LogDirOptions, LogError, OpenDirError, OpenFiles,
     PartitionMetadata, RecoveryMark,
 };
+use thalweg_units::readable_size;
 
 const OPEN_FILES_MAX: usize = 128;
 
@@ -46,6 +47,11 @@ pub enum RestoreError {
         dir.display()
     )]
     NotEmpty { dir: PathBuf },
+    #[error(
+        "the backup has {}, and a broker can store {} in {}; nothing was changed: free space there, or name a folder on a larger disk",
+        readable_size(*needed), readable_size(*room), dir.display()
+    )]
+    NoRoom { dir: PathBuf, needed: u64, room: u64 },
     #[error("cannot use {} as a data folder: {source}", dir.display())]
     Folder { dir: PathBuf, source: io::Error },
     #[error(transparent)]
@@ -119,6 +125,17 @@ impl Restoration {
         let queues = Vec::new();
         let group_settings = Vec::new();
         Ok(Self { dir, cluster, config, now, queues, group_settings, is_finished: false })
+    }
+
+    /// Refuses logs of this size if the broker would begin with a full disk. They may take the last
+    /// space, as they may have in the original: the new cluster has no other topics.
+    pub fn check_room(&self, needed: u64) -> Result<(), RestoreError> {
+        let Some(space) = self.dir.last_space() else { return Ok(()) };
+        let room = space.free.saturating_sub(default_free_bytes_min(space.total).bytes());
+        if needed > room {
+            return Err(RestoreError::NoRoom { dir: self.dir.path().to_owned(), needed, room });
+        }
+        Ok(())
     }
 
     /// Makes a group a queue, whose start offsets are its committed offsets. `saves` are its

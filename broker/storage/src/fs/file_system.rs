@@ -79,6 +79,11 @@ pub trait FileSystem: Debug + Send + Sync + 'static {
     /// The space on the file system that contains `path`.
     fn space(&self, path: &Path) -> io::Result<Space>;
 
+    /// A value that is equal for all paths that share their space; `None` if it is unknown.
+    fn space_id(&self, _path: &Path) -> Option<String> {
+        None
+    }
+
     /// Identifies the boot of the machine, the mount, and the file at `path`, which is never
     /// changed. While the id stays the same, anything written beside that file is at least in the
     /// page cache. `None` if the id is unknown.

@@ -5,7 +5,7 @@
 
 use std::fs;
 use std::io::{self, IoSlice, Read};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -109,6 +109,21 @@ impl FileSystem for OsFileSystem {
         })
     }
 
+    fn space_id(&self, path: &Path) -> Option<String> {
+        // The folders of a staged machine stand for file systems of their own.
+        if staged::disk_space(path).is_some() {
+            return None;
+        }
+        let path = path.canonicalize().ok()?;
+        let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
+        let device = match btrfs_device(&mounts, &path) {
+            Some(device) => device.to_owned(),
+            None => path.metadata().ok()?.dev().to_string(),
+        };
+        // A folder with a project quota reports that quota as the size of its file system.
+        Some(format!("{device} {}", self.space(&path).ok()?.total))
+    }
+
     fn page_cache_id(&self, path: &Path) -> Option<String> {
         system().page_cache_id(path)
     }
@@ -121,6 +136,18 @@ impl FileSystem for OsFileSystem {
         file.try_lock()?;
         Ok(Box::new(file))
     }
+}
+
+/// The device of the Btrfs that contains `path`, from the text of `mountinfo`. Its subvolumes share
+/// their space, although their files have different device numbers.
+fn btrfs_device<'a>(mounts: &'a str, path: &Path) -> Option<&'a str> {
+    let around = mounts.lines().filter_map(|line| {
+        let point = line.split(' ').nth(4)?;
+        path.starts_with(point).then_some((point.len(), line))
+    });
+    // A later mount on the same point hides the earlier mount.
+    let (_, innermost) = around.max_by_key(|(length, _)| *length)?;
+    innermost.split(' ').nth(2).filter(|_| innermost.contains(" - btrfs "))
 }
 
 /// An open file, shared with its maps, which readers may hold for longer.
@@ -339,5 +366,16 @@ mod tests {
             calls += 1;
         }
         assert_eq!(seen, total);
+    }
+
+    #[test]
+    fn subvolumes_of_btrfs_have_one_device() {
+        let mounts = "20 1 8:1 / / rw - ext4 /dev/sda1 rw\n\
+                      21 20 0:35 /a /a rw - btrfs /dev/sdb rw\n\
+                      22 20 0:35 /b /b rw - btrfs /dev/sdb rw\n\
+                      23 22 8:3 / /b/other rw - xfs /dev/sdc rw";
+        let devices = ["/a/data", "/b", "/b/other/data", "/ab"]
+            .map(|path| btrfs_device(mounts, Path::new(path)));
+        assert_eq!(devices, [Some("0:35"), Some("0:35"), None, None]);
     }
 }

@@ -90,6 +90,10 @@ impl FileSystem for RetryingFileSystem {
         self.inner.space(path)
     }
 
+    fn space_id(&self, path: &Path) -> Option<String> {
+        self.inner.space_id(path)
+    }
+
     fn page_cache_id(&self, path: &Path) -> Option<String> {
         self.inner.page_cache_id(path)
     }

@@ -61,6 +61,8 @@ pub struct LogDir {
     /// Locked while `meta.properties` is written, which hangs with the disk.
     pub(super) properties: Mutex<Properties>,
     id: DirectoryId,
+    /// See [`FileSystem::space_id`].
+    space_id: Option<String>,
     is_new: bool,
     was_clean: bool,
     last_stop: LastStop,
@@ -175,9 +177,10 @@ impl LogDir {
             last_stop,
             restored_strays: Mutex::default(),
             gate: Gate::new(fs.exists(&path.join(CLEAN_FILE))),
-            space: FreeSpace::new(options.free_bytes_min),
+            space: FreeSpace::new(directory, options.free_bytes_min),
             properties: Mutex::new(properties),
             id: directory,
+            space_id: fs.space_id(path),
             is_new,
             ignored,
             deleted: Arc::default(),
@@ -254,6 +257,21 @@ impl LogDir {
     /// The directory's id in the cluster's metadata. Never waits for the disk.
     pub const fn directory_id(&self) -> DirectoryId {
         self.id
+    }
+
+    /// Counts the free space together with that of the first of the `earlier` directories that is
+    /// on the same file system.
+    pub fn share_disk<'a>(&self, mut earlier: impl Iterator<Item = &'a Self>) {
+        let is_same = |other: &&Self| self.space_id.is_some() && self.space_id == other.space_id;
+        if let Some(first) = earlier.find(is_same) {
+            self.space.share_with(&first.space);
+        }
+    }
+
+    /// The id of the first directory with which this one [shares its disk](Self::share_disk), or
+    /// else its own id.
+    pub fn disk_id(&self) -> DirectoryId {
+        self.space.disk_id()
     }
 
     /// Whether this start created the directory, so that it cannot contain replicas.

@@ -1,10 +1,14 @@
 //! Tracks the free space of a log directory between two checks, and describes a shortage for errors
 //! and health reports.
+//!
+//! Space belongs to a file system, which this code calls a *disk*. The directories on one disk
+//! count their free bytes together.
 
 use std::fmt;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
 
+use thalweg_protocol::DirectoryId;
 use thalweg_safeguards::MutexExt;
 use thalweg_units::readable_size;
 
@@ -15,25 +19,46 @@ use crate::fs::{BLOCK_BYTES, Resource, Space};
 pub(super) struct FreeSpace {
     /// The directory becomes read-only when less is free.
     free_bytes_min: u64,
-    /// The free bytes at the last check, less the bytes that logs have taken since.
-    free_bytes: AtomicU64,
-    /// The free bytes at the last check.
-    checked_bytes: AtomicU64,
+    own: Arc<DiskCount>,
+    /// The count of an earlier directory on the same disk, which replaces `own`.
+    shared: OnceLock<Arc<DiskCount>>,
     /// The result of the last check of the free space.
     last_space: Mutex<Option<Space>>,
     /// The most bytes that a log could not allocate since writes stopped.
     refused_bytes: AtomicU64,
 }
 
+struct DiskCount {
+    /// The first directory on the disk.
+    id: DirectoryId,
+    /// The free bytes at the last check, less the bytes that logs have taken since.
+    free_bytes: AtomicU64,
+    /// The free bytes at the last check.
+    checked_bytes: AtomicU64,
+}
+
 impl FreeSpace {
-    pub(super) fn new(free_bytes_min: u64) -> Self {
+    pub(super) fn new(id: DirectoryId, free_bytes_min: u64) -> Self {
+        let own = DiskCount { id, free_bytes: AtomicU64::new(0), checked_bytes: AtomicU64::new(0) };
         Self {
             free_bytes_min,
-            free_bytes: AtomicU64::new(0),
-            checked_bytes: AtomicU64::new(0),
+            own: Arc::new(own),
+            shared: OnceLock::new(),
             last_space: Mutex::default(),
             refused_bytes: AtomicU64::new(0),
         }
+    }
+
+    pub(super) fn share_with(&self, earlier: &Self) {
+        self.shared.get_or_init(|| Arc::clone(earlier.disk()));
+    }
+
+    pub(super) fn disk_id(&self) -> DirectoryId {
+        self.disk().id
+    }
+
+    fn disk(&self) -> &Arc<DiskCount> {
+        self.shared.get().unwrap_or(&self.own)
     }
 
     pub(super) fn last_check(&self) -> Option<Space> {
@@ -45,15 +70,15 @@ impl FreeSpace {
     }
 
     pub(super) fn set_free(&self, free: u64) {
-        self.checked_bytes.store(free, Ordering::Relaxed);
+        self.disk().checked_bytes.store(free, Ordering::Relaxed);
         // Without a minimum, the file system itself reports a full disk.
         let free = if self.free_bytes_min == 0 { u64::MAX } else { free };
-        self.free_bytes.store(free, Ordering::Relaxed);
+        self.disk().free_bytes.store(free, Ordering::Relaxed);
     }
 
     /// The bytes above the minimum.
     pub(super) fn bytes_left(&self) -> u64 {
-        self.free_bytes.load(Ordering::Relaxed).saturating_sub(self.free_bytes_min)
+        self.disk().free_bytes.load(Ordering::Relaxed).saturating_sub(self.free_bytes_min)
     }
 
     /// Like [`bytes_left`](Self::bytes_left), but also limited without a minimum.
@@ -62,14 +87,14 @@ impl FreeSpace {
             return self.bytes_left();
         }
         let taken = u64::MAX - self.bytes_left();
-        self.checked_bytes.load(Ordering::Relaxed).saturating_sub(taken)
+        self.disk().checked_bytes.load(Ordering::Relaxed).saturating_sub(taken)
     }
 
     /// Takes nothing and returns false if fewer than `bytes` are left for this priority.
     pub(super) fn take(&self, bytes: u64, priority: WritePriority) -> bool {
         let floor = priority.floor(self.free_bytes_min);
         let take = |free: u64| (free.saturating_sub(floor) >= bytes).then(|| free - bytes);
-        self.free_bytes.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+        self.disk().free_bytes.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
     }
 
     pub(super) fn note_refusal(&self, bytes: u64) {

@@ -12,7 +12,6 @@ use thalweg_client::{
 };
 use thalweg_config::{DISK_FULL_PERCENT, default_free_bytes_min};
 use thalweg_problems::Racks;
-use thalweg_units::ByteSize;
 
 use super::racks::{FuturePlacement, rack_warnings, racks_of};
 use crate::sorting::sort_by_key;
@@ -73,7 +72,8 @@ async fn forecast(
             continue;
         }
         let own = placements.iter().filter(|it| it.future.brokers.contains(&other.id));
-        let bytes = room_for_replicas(own.map(|it| it.bytes).sum(), writable(admin, other).await);
+        let bytes =
+            room_for_replicas(own.map(|it| it.bytes).sum(), writable_bytes(admin, other).await);
         notes.push(format!("broker {} has room for {}", other.id, values::size(bytes)));
         room.insert(other.id, bytes);
     }
@@ -116,18 +116,19 @@ fn placements(topics: &[DescribedTopic]) -> Vec<Placement<'_>> {
     placements
 }
 
-/// The bytes until all log directories are read-only. A reserve that cannot be read counts as the
-/// default.
-async fn writable(admin: &Admin, broker: &DescribedBroker) -> u64 {
-    let settings = admin.broker_settings(broker).await.unwrap_or_default();
-    let reserve = settings.iter().find(|setting| setting.key == "storage.free_bytes_min");
-    let reserve: Option<ByteSize> = reserve.and_then(|it| it.value.parse().ok());
-    let writable_in = |directory: &DescribedDirectory| {
-        let reserve = reserve.unwrap_or_else(|| default_free_bytes_min(directory.total_bytes));
-        directory.free_bytes.saturating_sub(reserve.bytes())
+/// The bytes until all disks of the broker are read-only. If the broker does not describe its
+/// disks, each directory counts as a disk with the default reserve.
+pub async fn writable_bytes(admin: &Admin, broker: &DescribedBroker) -> u64 {
+    let contents = admin.disk_contents(broker).await.unwrap_or_default();
+    let with_disk = |directory: &DescribedDirectory| {
+        let content = contents.iter().find(|content| content.directory == directory.id);
+        let default = default_free_bytes_min(directory.total_bytes).bytes();
+        let reserve = content.map_or(default, |content| content.free_bytes_min);
+        let disk = content.and_then(|content| content.shares_with).unwrap_or(directory.id);
+        (disk, directory.free_bytes.saturating_sub(reserve))
     };
     let online = broker.directories.iter().filter(|it| it.state == "online");
-    online.map(writable_in).sum()
+    online.map(with_disk).collect::<BTreeMap<_, _>>().into_values().sum()
 }
 
 /// The bytes that the balancer may still add to a broker whose replicas have `log_bytes`.

@@ -22,7 +22,7 @@ pub use balancer::{
 pub use broker::{BrokerDescription, ShownSetting, describe_broker};
 pub use details::{leaderless_lines, stray_note};
 pub use disks::{DiskList, DiskOrder, DiskPart, DiskPartKind, PartitionSize, ShownDisk, disks};
-pub use drain::{check_drain, drain_warnings};
+pub use drain::{check_drain, drain_warnings, writable_bytes};
 pub use full_disks::FullDisks;
 pub use inspection::{Inspection, inspect};
 pub use moves::{MoveList, ShownDrain, ShownMove, describe_drain, drained, moves};

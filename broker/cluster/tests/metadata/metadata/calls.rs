@@ -92,6 +92,7 @@ fn calls() -> Vec<ClusterCall> {
             }],
             replicas: vec![(partition(), 800)],
             other_replica_bytes_max: 100,
+            shared: Vec::new(),
         }),
         ClusterCall::DescribeBalance,
         ClusterCall::CheckDirectory {
@@ -161,6 +162,18 @@ fn calls_and_replies_read_back() {
     for reply in replies() {
         assert_eq!(ClusterReply::decode(reply.encode()), Ok(reply));
     }
+}
+
+#[test]
+fn only_a_report_with_shared_disks_has_version_2() {
+    let shared = vec![(DirectoryId::from_bytes([8; 16]), DirectoryId::from_bytes([7; 16]))];
+    let plain = BrokerUsage::new(BrokerId::new(3), 7);
+    let call = ClusterCall::ReportUsage(BrokerUsage { shared, ..plain.clone() });
+    let former = ClusterCall::ReportUsage(plain).encode();
+    assert_eq!(former[..2], [0, 1]);
+    let expected = [&[0, 2], &former[2..], &[0, 0, 0, 1], &[8; 16], &[7; 16]].concat();
+    assert_eq!(call.encode(), expected);
+    assert_eq!(ClusterCall::decode(call.encode()), Ok(call));
 }
 
 #[test]

@@ -177,6 +177,21 @@ impl Partition {
         self.role.set_joining(is_joining);
     }
 
+    /// Sets whether this replica is being copied for an operator's move. Unlike a repair, such a
+    /// copy can wait for room.
+    pub fn set_ordered_copy(&self, is_ordered_copy: bool) {
+        self.is_ordered_copy.store(is_ordered_copy, Ordering::Release);
+    }
+
+    /// Refuses further bytes of an ordered copy that would take the last space of the disk.
+    pub fn check_room_for_copy(&self, bytes: usize) -> Result<(), PartitionError> {
+        if self.directory.shares().has_room_for_copy(bytes as u64) {
+            return Ok(());
+        }
+        let path = self.dir().path().display().to_string();
+        Err(PartitionError::NoRoomForCopy { name: self.to_string(), path })
+    }
+
     /// The image names another leader or none. Waiting requests fail.
     pub fn follow(
         self: &Arc<Self>,
@@ -544,6 +559,9 @@ impl Partition {
         let records = fetched.records.to_bytes();
         let records =
             records.map_err(|error| PartitionError::Read { name: self.to_string(), error })?;
+        if self.is_ordered_copy.load(Ordering::Acquire) {
+            self.check_room_for_copy(records.len())?;
+        }
         self.append_as_follower(epoch, leaders, |log| {
             log.raise_discarded_producers_end(fetched.discarded_producers_end);
             let batches = log.append_copied(&records, &fetched.append_times, now)?;

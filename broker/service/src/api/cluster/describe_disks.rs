@@ -52,6 +52,8 @@ fn describe(services: &Services, view: &View, directory: &Directory) -> Describe
         reserved_bytes: directory.dir().last_space().map_or(0, |space| space.reserved),
         is_draining: directory.dir().is_draining(),
         topics,
+        shares_with: Some(directory.dir().disk_id())
+            .filter(|first| *first != directory.dir().directory_id()),
     }
 }
 

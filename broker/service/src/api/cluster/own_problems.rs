@@ -19,7 +19,7 @@ use crate::api::Services;
 use crate::api::clients::{NotedRefusal, RefusalKind, lasting_refusals};
 use crate::api::registry::is_led_here;
 use crate::coordinator::HoldReport;
-use crate::replication::{leaders_without_log, lost_replicas, measure_footprints, usable_bytes};
+use crate::replication::{disk_usage, leaders_without_log, lost_replicas, usable_bytes};
 use crate::tiering::{Losses, led_partitions};
 
 /// The most topics and groups whose refused clients are named. The list of clients has the others.
@@ -33,13 +33,17 @@ pub fn own_problems(services: &Services) -> Vec<OwnProblem> {
     let table = &services.table;
     let me = table.me();
     let mut problems = Vec::new();
+    let disks = table.disks();
+    let first_of_each =
+        || disks.iter().filter_map(|disk| disk.iter().find(|it| !it.dir().is_offline()));
     // A single broker sends no heartbeats, so the metadata knows nothing of its disks.
     if image.brokers().len() == 1 {
         problems.extend(table.directories().iter().filter_map(|it| disk(me, it)));
-        problems.extend(table.directories().iter().filter_map(|it| low_disk(table, it)));
+        problems.extend(first_of_each().filter_map(|it| low_disk(table, it)));
     }
-    problems.extend(table.directories().iter().filter_map(|it| filling_disk(table, it, &image)));
-    problems.extend(table.directories().iter().filter_map(|it| near_limits(me, it)));
+    problems.extend(first_of_each().filter_map(|it| filling_disk(table, it, &image)));
+    problems.extend(first_of_each().filter_map(|it| near_limits(me, it)));
+    problems.extend(table.directories().iter().filter_map(|it| unconfirmed_folder(me, it)));
     problems.extend(offline_replicas(&image, table));
     problems.extend(open_replicas(&image, table));
     problems.extend(older_disks(&image, table));
@@ -85,12 +89,7 @@ fn low_disk(table: &PartitionTable, directory: &Directory) -> Option<OwnProblem>
     if dir.is_offline() || dir.is_full() || directory.forecast().is_some() {
         return None;
     }
-    let replicas = table.held_by(dir.directory_id());
-    let usage = DiskUsage {
-        directory: dir.directory_id(),
-        log_bytes: replicas.iter().map(|replica| replica.reader().bytes_on_disk()).sum(),
-        free_bytes: dir.bytes_left(),
-    };
+    let usage = DiskUsage { free_bytes: dir.bytes_left(), ..disk_usage(table, dir)? };
     usage.is_overfull().then(|| {
         let path = dir.path().display();
         let summary = format!("the disk of {path} on broker {} is nearly full", table.me());
@@ -117,9 +116,11 @@ fn filling_disk(
     };
     let path = directory.dir().path().display();
     let summary = format!("the disk of {path} on broker {me} will be full in about {time}");
-    let footprints = measure_footprints(table, directory.dir());
-    let sizes =
-        footprints.iter().map(|(topic, footprint)| (*topic, footprint.disk_bytes)).collect();
+    let mut sizes: BTreeMap<_, u64> = BTreeMap::new();
+    for replica in table.on_disk(directory.dir().disk_id()) {
+        *sizes.entry(replica.topic_partition().topic).or_default() +=
+            replica.reader().footprint_bytes();
+    }
     let causes = forecast.causes(&sizes, usable_bytes(directory.dir())?);
     let topics = causes.iter().filter_map(|(topic, bytes_per_second)| {
         let hourly = thalweg_units::readable_size(bytes_per_second.saturating_mul(3600));
@@ -127,6 +128,14 @@ fn filling_disk(
     });
     let detail = topics.collect::<Vec<_>>().join(", ");
     Some(OwnProblem::new(ProblemKind::DiskFillsSoon, summary, &detail))
+}
+
+fn unconfirmed_folder(me: BrokerId, directory: &Directory) -> Option<OwnProblem> {
+    directory.is_unconfirmed().then(|| {
+        let path = directory.dir().path().display();
+        let summary = format!("broker {me} puts no replicas into the empty folder {path}");
+        OwnProblem::new(ProblemKind::FolderUnconfirmed, summary, "it has started without a disk")
+    })
 }
 
 fn near_limits(me: BrokerId, directory: &Directory) -> Option<OwnProblem> {

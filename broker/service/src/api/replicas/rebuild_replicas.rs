@@ -32,6 +32,10 @@ impl Call for RebuildReplicasRequest {
                 );
                 return Err(Failure::new(ErrorCode::LeaderNotAvailable, message));
             }
+            // The operator gives the missing disks up, so no empty folder is their mount point.
+            for directory in services.table.directories() {
+                directory.set_unconfirmed(false);
+            }
             let topic_partition = |(topic, entry): (&Arc<Topic>, &Arc<Partition>)| {
                 TopicPartition::new(topic.id, entry.index)
             };

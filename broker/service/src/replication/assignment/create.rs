@@ -28,7 +28,7 @@ use super::plan::WantedReplica;
 use super::strays::{has_stray, restore_metadata, restore_stray, set_aside};
 use super::{Assignment, write_priority};
 use crate::replication::disks::{Arrival, CandidateDisk, choose_disk};
-use crate::replication::usage::usable_bytes;
+use crate::replication::usage::disk_usage;
 
 /// A new log, or the code and the reason of the failure.
 pub(super) type Created = Result<OpenLog, (ErrorCode, String)>;
@@ -211,13 +211,11 @@ impl Folders {
         let has_choice = table.directories().len() > 1;
         let load = |directory: &Arc<Directory>| {
             let dir = directory.dir();
-            let free_bytes = usable_bytes(dir).unwrap_or(0);
-            let mut usage = DiskUsage { directory: dir.directory_id(), log_bytes: 0, free_bytes };
+            let unknown = DiskUsage { directory: dir.directory_id(), log_bytes: 0, free_bytes: 0 };
+            let usage = has_choice.then(|| disk_usage(table, dir)).flatten().unwrap_or(unknown);
             let mut topics: BTreeMap<_, usize> = BTreeMap::new();
             for topic_partition in has_choice.then(|| self.held_in(dir)).into_iter().flatten() {
                 *topics.entry(topic_partition.topic).or_default() += 1;
-                usage.log_bytes +=
-                    table.get(topic_partition).map_or(0, |it| it.reader().bytes_on_disk());
             }
             let disk = CandidateDisk {
                 usage,
@@ -264,7 +262,7 @@ fn choose_directory<'a>(
     };
     let priority = write_priority(&wanted.topic);
     let mut open: Vec<_> =
-        loads.iter_mut().filter(|load| load.directory.dir().admits(priority)).collect();
+        loads.iter_mut().filter(|load| load.directory.takes_replicas(priority)).collect();
     let candidate = |load: &&mut Load| {
         let of_topic = load.topics.get(&wanted.topic_partition.topic).copied().unwrap_or(0);
         CandidateDisk { of_topic, ..load.disk }

@@ -9,11 +9,22 @@ use thalweg_protocol::{BrokerId, TopicPartition};
 
 use super::Assignment;
 use super::plan::WantedReplica;
-use crate::replication::lost_replicas::{is_on_missing_disk, replicas_on_former_disks};
+use crate::replication::lost_replicas::{
+    is_on_missing_disk, possible_mount_points, replicas_on_former_disks,
+};
 
 impl Assignment {
-    /// Finds the replicas of former disks, in the first image of this start.
+    /// Finds the replicas of former disks, and the directories that may stand in for such disks, in
+    /// the first image of this start.
     pub(super) fn find_former_disks(&mut self, image: &Image) {
+        for directory in possible_mount_points(image, &self.options.table) {
+            directory.set_unconfirmed(true);
+            tracing::warn!(
+                directory = %directory.dir().path().display(),
+                "a disk is missing, so this empty folder gets no replicas; mount the disk and \
+                 restart the broker, or give the disk up with `thalweg cluster rebuild`"
+            );
+        }
         self.former_replicas = replicas_on_former_disks(image, &self.options.table);
         if !self.former_replicas.is_empty() {
             tracing::info!(

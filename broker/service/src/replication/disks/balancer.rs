@@ -4,7 +4,7 @@
 //! | rule | source | target stays at or below |
 //! |---|---|---|
 //! | 1 | a read-only disk | 75 %, or else 85 %, or else 95 % |
-//! | 2 | the replica of an order | any disk that has the space |
+//! | 2 | the replica of an order | 85 %; 95 % from a read-only disk, or within a file system |
 //! | 3 | a draining disk | 85 % |
 //! | 4 | a disk that has passed 85 %, until it is back at 75 % | 75 % |
 //! | 5 | a disk that has been above the high mark for ten minutes | ten points below that mark |
@@ -85,8 +85,8 @@ impl Automatic {
 #[derive(Clone, Debug)]
 pub(super) struct LocalDisk {
     pub(super) usage: DiskUsage,
-    /// Identifies its file system, if that is known.
-    pub(super) device: Option<u64>,
+    /// Equal for the directories that share their `usage`.
+    pub(super) file_system: DirectoryId,
     pub(super) is_read_only: bool,
     pub(super) is_draining: bool,
     /// For each topic with a limit of bytes, its [room](thalweg_cluster::LimitRoom) on this disk.
@@ -180,14 +180,29 @@ impl LocalDisk {
     }
 
     fn shares_file_system(&self, other: &Self) -> bool {
-        self.device.is_some() && self.device == other.device
+        self.file_system == other.file_system
+    }
+}
+
+/// Sums up a figure of the directories, once for each file system.
+pub(super) fn sum_once(disks: &[LocalDisk], figure: impl Fn(&LocalDisk) -> Option<u64>) -> u128 {
+    let figures = disks.iter().filter_map(|disk| Some((disk.file_system, figure(disk)?)));
+    figures.collect::<BTreeMap<_, _>>().into_values().map(u128::from).sum()
+}
+
+/// The share up to which an order fills its target. It is higher if the move ends the outage of a
+/// read-only disk, or frees the same space again.
+pub(super) const fn order_percent(is_source_read_only: bool, shares_file_system: bool) -> u8 {
+    if is_source_read_only || shares_file_system {
+        LAST_RESORT_PERCENT
+    } else {
+        DiskUsage::FULL_PERCENT
     }
 }
 
 fn high_mark(disks: &[LocalDisk]) -> u8 {
-    let logs: u128 = disks.iter().map(|disk| u128::from(disk.usage.log_bytes)).sum();
-    let staying = disks.iter().filter(|disk| !disk.is_draining);
-    let capacity: u128 = staying.map(|disk| u128::from(disk.usage.capacity())).sum();
+    let logs = sum_once(disks, |disk| Some(disk.usage.log_bytes));
+    let capacity = sum_once(disks, |disk| (!disk.is_draining).then(|| disk.usage.capacity()));
     let mean = u8::try_from(logs * 100 / capacity.max(1)).unwrap_or(u8::MAX);
     mean.saturating_add(HIGH_ABOVE_MEAN).clamp(HIGH_PERCENT_MIN, DiskUsage::FULL_PERCENT)
 }
@@ -212,8 +227,9 @@ fn follow_order(disks: &[LocalDisk], source: &LocalDisk) -> Option<DiskMove> {
     let reason = DiskMoveReason::Order;
     source.replicas.iter().find_map(|replica| {
         let ordered = replica.ordered?;
-        let target = targets(disks, source, reason).filter(|it| it.usage.directory == ordered);
-        best_move(target, source, replica, 100, reason)
+        let target = targets(disks, source, reason).find(|it| it.usage.directory == ordered)?;
+        let limit = order_percent(source.is_read_only, target.shares_file_system(source));
+        best_move(std::iter::once(target), source, replica, limit, reason)
     })
 }
 
@@ -242,7 +258,9 @@ fn shed(
                 && (source.is_read_only || disk.keeps_limits(replica))
         })
     };
-    let mean_bytes = source.usage.log_bytes / source.replicas.len().max(1) as u64;
+    let on_file_system = disks.iter().filter(|disk| disk.shares_file_system(source));
+    let count: usize = on_file_system.map(|disk| disk.replicas.len()).sum();
+    let mean_bytes = source.usage.log_bytes / count.max(1) as u64;
     let may_even_out = |replica: &LocalReplica| {
         !replica.is_pinned
             && replica.ordered.is_none()

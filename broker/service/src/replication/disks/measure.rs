@@ -1,17 +1,13 @@
 //! Describes this broker's disks and replicas for the balancer of its disks.
 
 use std::collections::BTreeMap;
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
-use std::sync::Arc;
 
 use thalweg_cluster::{Balance, Image, LimitRoom};
 use thalweg_partition::{Directory, Partition, PartitionTable};
 use thalweg_protocol::{BrokerId, DirectoryId, TopicId, TopicPartition};
-use thalweg_safeguards::staged;
 
 use super::balancer::{Automatic, LocalDisk, LocalReplica};
-use crate::replication::usage::empty_disk;
+use crate::replication::usage::disk_usage;
 
 pub(super) fn automatic(image: &Image) -> Automatic {
     match image.settings().balance() {
@@ -32,15 +28,16 @@ pub(super) fn orders(table: &PartitionTable) -> BTreeMap<TopicPartition, Directo
     orders
 }
 
-/// The directories that work, with the replicas that `may_move` and that nothing holds. May wait
-/// for a disk.
+/// The directories that work and are confirmed, with the replicas that `may_move` and that nothing
+/// holds. May wait for a disk.
 pub(super) fn local_disks(
     table: &PartitionTable,
     image: &Image,
     may_move: impl Fn(TopicPartition) -> bool,
 ) -> Vec<LocalDisk> {
     let orders = orders(table);
-    let mut disks: Vec<_> = table.directories().iter().filter_map(without_replicas).collect();
+    let directories = table.directories().iter();
+    let mut disks: Vec<_> = directories.filter_map(|it| without_replicas(table, it)).collect();
     let mut sizes: BTreeMap<(TopicId, DirectoryId), u64> = BTreeMap::new();
     for replica in table.online() {
         let directory = replica.dir().directory_id();
@@ -49,8 +46,7 @@ pub(super) fn local_disks(
         };
         let partition = replica.topic_partition();
         let bytes = replica.reader().bytes_on_disk();
-        disk.usage.log_bytes += bytes;
-        *sizes.entry((partition.topic, directory)).or_default() += bytes;
+        *sizes.entry((partition.topic, disk.file_system)).or_default() += bytes;
         if may_move(partition) && why_held(image, table.me(), &replica).is_none() {
             let topic = image.topic(partition.topic);
             let is_internal = topic.is_some_and(|it| it.internal);
@@ -73,17 +69,18 @@ fn limit_room(
     disk: &LocalDisk,
     sizes: &BTreeMap<(TopicId, DirectoryId), u64>,
 ) -> BTreeMap<TopicId, u64> {
-    let on_disk = sizes.iter().filter(|((_, directory), _)| *directory == disk.usage.directory);
+    let on_disk = sizes.iter().filter(|((_, file_system), _)| *file_system == disk.file_system);
     let logs = on_disk.map(|((topic, _), bytes)| (*topic, *bytes));
     let room = LimitRoom::new(image, disk.usage.capacity(), logs);
     sizes.keys().filter_map(|(topic, _)| Some((*topic, room.of(image.topic(*topic)?)?))).collect()
 }
 
-fn without_replicas(directory: &Arc<Directory>) -> Option<LocalDisk> {
+fn without_replicas(table: &PartitionTable, directory: &Directory) -> Option<LocalDisk> {
     let dir = directory.dir();
     Some(LocalDisk {
-        usage: empty_disk(dir).filter(|_| !directory.hangs())?,
-        device: device_of(dir.path()),
+        usage: disk_usage(table, dir)
+            .filter(|_| !directory.hangs() && !directory.is_unconfirmed())?,
+        file_system: dir.disk_id(),
         is_read_only: dir.is_full(),
         is_draining: dir.is_draining(),
         limit_room: BTreeMap::new(),
@@ -112,10 +109,4 @@ pub(super) fn why_held(image: &Image, me: BrokerId, replica: &Partition) -> Opti
     } else {
         None
     }
-}
-
-/// The disks of a staged machine are folders that stand for file systems of their own.
-fn device_of(path: &Path) -> Option<u64> {
-    let is_real = staged::disk_space(path).is_none();
-    std::fs::metadata(path).ok().filter(|_| is_real).map(|metadata| metadata.dev())
 }

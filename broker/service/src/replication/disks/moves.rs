@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_cluster::{DISK_MOVES_SINCE, DiskUsage, Image, MetadataHandle, Refusal};
-use thalweg_partition::PartitionTable;
+use thalweg_partition::{Partition, PartitionTable};
 use thalweg_protocol::{DirectoryId, PartitionIndex, TopicPartition};
 use thalweg_runtime::Monotonic;
 use thalweg_safeguards::MutexExt;
@@ -17,10 +17,10 @@ use thalweg_storage::LogDir;
 use thalweg_units::readable_size;
 use tokio::sync::Notify;
 
-use super::balancer::DiskMoveReason;
+use super::balancer::{DiskMoveReason, order_percent, sum_once};
 use super::measure::{local_disks, orders, why_held};
 use super::refusal::DiskMoveRefusal;
-use crate::replication::usage::usable_bytes;
+use crate::replication::usage::disk_usage;
 
 /// The pause after a failed move, before the same replica is copied again.
 const RETRY_AFTER: Duration = Duration::from_mins(1);
@@ -131,6 +131,8 @@ impl DiskMoves {
             keep_orders(other, |partition| !named.contains(&partition))?;
         }
         target.set_incoming(&Vec::from_iter(incoming)).map_err(unusable)?;
+        let ordered = self.table.directories().iter().filter(|it| Arc::ptr_eq(it.dir(), target));
+        ordered.for_each(|directory| directory.set_unconfirmed(false));
         self.failures.locked().retain(|partition, _| !named.contains(partition));
         self.changed.notify_one();
         Ok(())
@@ -159,12 +161,19 @@ impl DiskMoves {
         }
         let running = self.running().filter(|it| it.to.directory_id() == target.directory_id());
         let copied = running.map_or(0, |it| it.total_bytes.saturating_sub(it.remaining_bytes));
-        let sizes = incoming.iter().filter(is_elsewhere).map(|it| self.size_of(*it));
-        let needed = sizes.sum::<u64>().saturating_sub(copied);
-        let free = usable_bytes(target).unwrap_or(0);
-        if needed > free {
-            let [free, needed] = [free, needed].map(readable_size);
-            return Err(DiskMoveRefusal::NoSpace { path, free, needed });
+        let arriving = incoming.iter().filter(is_elsewhere);
+        let (within, across): (Vec<_>, Vec<_>) = arriving
+            .filter_map(|partition| self.table.get(*partition).ok())
+            .partition(|replica| replica.dir().disk_id() == target.disk_id());
+        let size = |replica: &Arc<Partition>| replica.reader().bytes_on_disk();
+        // Each move within a file system frees its space before the next move begins.
+        let largest = within.iter().map(size).max().unwrap_or(0);
+        let needed = (largest + across.iter().map(size).sum::<u64>()).saturating_sub(copied);
+        let percent = order_percent(across.iter().all(|it| it.dir().is_full()), across.is_empty());
+        let room = disk_usage(&self.table, target).map_or(0, |usage| usage.room_below(percent));
+        if needed > room {
+            let [needed, room] = [needed, room].map(readable_size);
+            return Err(DiskMoveRefusal::NoSpace { path, needed, room, percent });
         }
         Ok(())
     }
@@ -188,12 +197,14 @@ impl DiskMoves {
         if is_first {
             return Err(DiskMoveRefusal::HasMetadata { broker, path });
         }
-        let disks = local_disks(&self.table, &self.metadata.image(), |_| false);
-        let (own, others): (Vec<_>, Vec<_>) =
-            disks.iter().partition(|disk| disk.usage.directory == dir.directory_id());
-        let needed: u64 = own.iter().map(|disk| disk.usage.log_bytes).sum();
-        let rooms = others.iter().filter_map(|disk| disk.room_below(DiskUsage::FULL_PERCENT));
-        let room = rooms.fold(0, u64::saturating_add);
+        let mut others = local_disks(&self.table, &self.metadata.image(), |_| false);
+        others.retain(|disk| disk.usage.directory != dir.directory_id());
+        let replicas = self.table.held_by(dir.directory_id());
+        let sizes = replicas.iter().map(|replica| replica.reader().bytes_on_disk());
+        let can_stay = others.iter().any(|it| it.file_system == dir.disk_id() && !it.is_draining);
+        let needed = if can_stay { sizes.max().unwrap_or(0) } else { sizes.sum() };
+        let room = sum_once(&others, |disk| disk.room_below(DiskUsage::FULL_PERCENT));
+        let room = u64::try_from(room).unwrap_or(u64::MAX);
         if needed > room {
             let [needed, room] = [needed, room].map(readable_size);
             return Err(DiskMoveRefusal::NoRoom { broker, path, needed, room });
@@ -226,18 +237,23 @@ impl DiskMoves {
             orders.remove(&running.partition);
         }
         let image = self.metadata.image();
+        let targets = self.dirs().filter(|dir| orders.values().any(|id| *id == dir.directory_id()));
+        let usages: Vec<_> = targets.filter_map(|dir| disk_usage(&self.table, dir)).collect();
         let waiting = |(partition, to): (TopicPartition, DirectoryId)| {
-            let from = self.directory_of(&image, partition).filter(|from| *from != to)?;
+            let from =
+                self.dir(self.directory_of(&image, partition).filter(|from| *from != to)?)?;
+            let usage = usages.iter().find(|usage| usage.directory == to);
             let to = self.dir(to)?;
             let offsets = self.table.get(partition).map_or(0, |replica| {
                 replica.reader().log_end().since(replica.reader().local_start())
             });
             let total_bytes = self.size_of(partition);
-            let lacks_space = usable_bytes(to).is_none_or(|free| free < total_bytes);
+            let percent = order_percent(from.is_full(), from.disk_id() == to.disk_id());
+            let lacks_space = usage.is_none_or(|usage| usage.room_below(percent) < total_bytes);
             let no_space = lacks_space.then(|| format!("{} has no space for it", shown(to)));
             Some(DiskMoveProgress {
                 partition,
-                from: Arc::clone(self.dir(from)?),
+                from: Arc::clone(from),
                 to: Arc::clone(to),
                 reason: DiskMoveReason::Order,
                 total_bytes,

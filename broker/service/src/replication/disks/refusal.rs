@@ -26,8 +26,11 @@ pub enum DiskMoveRefusal {
         folder = shell_word(.path)
     )]
     Draining { broker: BrokerId, path: String },
-    #[error("{path} has {free} free, and the replicas ordered there need {needed}")]
-    NoSpace { path: String, free: String, needed: String },
+    #[error(
+        "the replicas ordered into {path} need {needed}, and it can take {room} before it passes \
+         {percent} %; free space there, or move fewer replicas"
+    )]
+    NoSpace { path: String, needed: String, room: String, percent: u8 },
     #[error(
         "the replicas in {path} have {needed}, and the other folders of broker {broker} can take \
          {room} before they pass 85 %; add a disk, or move replicas to other brokers first"

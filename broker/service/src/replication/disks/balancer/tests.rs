@@ -25,7 +25,7 @@ fn disks(layout: &[(u64, &[u64])]) -> Vec<LocalDisk> {
         let free_bytes = capacity - log_bytes;
         LocalDisk {
             usage: DiskUsage { directory: id(index), log_bytes, free_bytes },
-            device: None,
+            file_system: id(index),
             is_read_only: free_bytes == 0,
             is_draining: false,
             limit_room: BTreeMap::new(),
@@ -143,7 +143,7 @@ fn only_an_outage_brings_a_topic_near_its_limit() {
 fn one_file_system_gets_only_orders_and_drains() {
     let mut disks = disks(&[(100, &[50, 40]), (100, &[])]);
     for disk in &mut disks {
-        disk.device = Some(7);
+        disk.file_system = id(0);
     }
     assert_eq!(settle(&mut disks, Automatic::ReliefAndEvening), [0; 0]);
     disks[0].replicas[1].ordered = Some(id(1));
