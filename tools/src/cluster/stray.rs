@@ -68,7 +68,8 @@ impl StrayArgs {
             strays.iter().filter(|(_, stray)| !stray.removed && exists(&topics, stray)).count();
         if again > 0 {
             console.note(&format!(
-                "{again} of these partitions exist again, without these records; docs/operating/restoring.md says how to publish them there"
+                "{again} of these partitions exist. A folder that a move or a rebuild has left is an older copy of its \
+                 partition. After a loss of metadata, it may have further records; docs/operating/restoring.md says how to publish them"
             ));
         }
         if !silent.is_empty() {

@@ -20,7 +20,7 @@ use crate::complete;
 use crate::connect::Connect;
 
 /// The command that shows the moves.
-const LIST: &str = "thalweg cluster disk-moves";
+pub(super) const LIST: &str = "thalweg cluster disk-moves";
 
 /// Options of `thalweg cluster move-disk`.
 #[derive(Debug, Args)]
@@ -221,7 +221,7 @@ impl DrainDiskArgs {
 
 /// Whether `named` stands for the folder `own` of a broker, which also accepts the absolute form of
 /// a relative path.
-fn is_same_folder(named: &str, own: &str) -> bool {
+pub(super) fn is_same_folder(named: &str, own: &str) -> bool {
     Path::new(named).ends_with(own.trim_start_matches("./"))
 }
 
@@ -230,7 +230,7 @@ fn show_change(change: &DiskChange<'_>, line: &str, console: &mut Console) -> Re
 }
 
 /// The work until the moves and drains have ended; `None` if they have.
-fn remaining_of(moves: &[DiskMove], drains: &[DiskDrain]) -> Option<Remaining> {
+pub(super) fn remaining_of(moves: &[DiskMove], drains: &[DiskDrain]) -> Option<Remaining> {
     let mut remaining = Remaining::default();
     for drain in drains {
         remaining.replicas += u64::from(drain.replicas);

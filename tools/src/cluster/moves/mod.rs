@@ -6,6 +6,7 @@
 
 pub(crate) mod disks;
 pub(crate) mod drain;
+mod folders;
 mod list;
 mod plan_file;
 pub(crate) mod retire;

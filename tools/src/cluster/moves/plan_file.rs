@@ -18,6 +18,8 @@ pub(super) struct Placement {
     pub(super) topic: String,
     pub(super) partition: i32,
     pub(super) brokers: Vec<BrokerId>,
+    /// The folders that are named for some of these brokers.
+    pub(super) folders: Vec<(BrokerId, String)>,
 }
 
 /// Other fields are ignored, as Kafka's tool does.
@@ -54,20 +56,21 @@ fn parse(text: &str) -> Result<Vec<Placement>, String> {
         return Err(format!("the file names no partition; write it as {EXAMPLE}"));
     }
     let mut seen = BTreeSet::new();
-    for Entry { topic, partition, log_dirs, .. } in &file.partitions {
+    for Entry { topic, partition, replicas, log_dirs } in &file.partitions {
         if !seen.insert((topic, partition)) {
             return Err(format!("{topic}:{partition} is in the file twice; remove one entry"));
         }
-        if let Some(folder) = log_dirs.iter().flatten().find(|folder| *folder != "any") {
+        if log_dirs.as_ref().is_some_and(|folders| folders.len() != replicas.len()) {
             return Err(format!(
-                "{topic}:{partition} names the log directory {folder}, but each broker chooses its own; write \"any\""
+                "{topic}:{partition} needs an entry in `log_dirs` for each replica: a folder, or \"any\""
             ));
         }
     }
-    let placement = |Entry { topic, partition, replicas, .. }| Placement {
-        topic,
-        partition,
-        brokers: replicas.into_iter().map(BrokerId::new).collect(),
+    let placement = |Entry { topic, partition, replicas, log_dirs }| {
+        let brokers: Vec<_> = replicas.into_iter().map(BrokerId::new).collect();
+        let folders = brokers.iter().copied().zip(log_dirs.unwrap_or_default());
+        let folders = folders.filter(|(_, folder)| folder != "any").collect();
+        Placement { topic, partition, brokers, folders }
     };
     Ok(file.partitions.into_iter().map(placement).collect())
 }
@@ -81,7 +84,8 @@ mod tests {
         let kafka = r#"{"version":1,"partitions":[
             {"topic":"events","partition":0,"replicas":[4,2,3],"log_dirs":["any","any","any"]}]}"#;
         let brokers = [4, 2, 3].map(BrokerId::new).to_vec();
-        let expected = [Placement { topic: "events".to_owned(), partition: 0, brokers }];
+        let expected =
+            [Placement { topic: "events".to_owned(), partition: 0, brokers, folders: Vec::new() }];
         assert_eq!(parse(kafka).unwrap(), expected);
         assert_eq!(parse(EXAMPLE).unwrap(), expected);
     }
@@ -89,7 +93,7 @@ mod tests {
     #[test]
     fn wrong_files_name_the_cause() {
         let entry = r#"{"topic":"a","partition":0,"replicas":[1]}"#;
-        let on_disk = entry.replace('}', r#","log_dirs":["/data"]}"#);
+        let on_disk = entry.replace('}', r#","log_dirs":["/data","any"]}"#);
         for (text, cause) in [
             (String::new(), "write it as {"),
             ("Proposed partition reassignment configuration".to_owned(), "line 1 column 1"),
@@ -97,7 +101,7 @@ mod tests {
             (r#"{"partitions":[]}"#.to_owned(), "names no partition"),
             (format!(r#"{{"version":2,"partitions":[{entry}]}}"#), "has version 2"),
             (format!(r#"{{"partitions":[{entry},{entry}]}}"#), "a:0 is in the file twice"),
-            (format!(r#"{{"partitions":[{on_disk}]}}"#), "a:0 names the log directory /data"),
+            (format!(r#"{{"partitions":[{on_disk}]}}"#), "a:0 needs an entry in `log_dirs`"),
         ] {
             let problem = parse(&text).unwrap_err();
             assert!(problem.contains(cause), "{text}: {problem}");

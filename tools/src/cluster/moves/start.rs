@@ -22,6 +22,7 @@ use thalweg_operations::released_wording::without_partition;
 use thalweg_operations::topics::insync_replicas_min;
 use thalweg_operations::values;
 
+use super::folders::FolderOrder;
 use super::plan_file::{self, EXAMPLE, Placement};
 use super::watch::{Remaining, WaitLimit};
 use crate::complete;
@@ -125,6 +126,7 @@ impl MoveArgs {
         // Check all moves first: if one is impossible, none is started.
         let validated = admin.validate_moves(requests.clone()).await?;
         check_results(&validated, "nothing was changed")?;
+        let folders = FolderOrder::plan(&admin, &placements).await?;
         let changed = placements.iter().zip(&validated).filter(|(_, result)| result.changed);
         let changes: Vec<_> = changed.map(|(it, _)| self.change(it, &topics)).collect();
         let warnings = self.rack_warnings(&admin, &changes, &topics).await;
@@ -135,13 +137,17 @@ impl MoveArgs {
         if !self.dry_run {
             check_results(&admin.move_replicas(requests).await?, "all other changes were made")?;
         }
-        if !console.is_json() {
+        if !console.is_json() && (folders.is_empty() || !changes.is_empty()) {
             self.show(&changes, console)?;
         }
+        self.start_folder_moves(&folders, &admin, console).await?;
         if self.cancel && !self.dry_run {
             note_fixed_factors(&admin, &topics, &changes, console).await;
         }
         if self.wait {
+            for order in &folders {
+                order.wait(&admin, self.limit, console).await?;
+            }
             self.wait_for(&placements, &admin, console).await?;
         }
         if console.is_json() {
@@ -157,7 +163,15 @@ impl MoveArgs {
         admin: &Admin,
     ) -> Result<(Vec<Placement>, BTreeMap<String, DescribedTopic>), Failure> {
         let (placements, topics) = match (&self.file, &self.subject) {
-            (Some(file), _) => (plan_file::read(file)?, admin.describe_topics().await?),
+            (Some(file), _) => {
+                let mut placements = plan_file::read(file)?;
+                if self.cancel || self.unpin {
+                    for placement in &mut placements {
+                        placement.folders.clear();
+                    }
+                }
+                (placements, admin.describe_topics().await?)
+            }
             (None, Some((name, partition))) => {
                 let topic = admin.describe_topic(name).await?;
                 let all = || topic.partitions.iter().map(|it| it.partition.get()).collect();
@@ -166,6 +180,7 @@ impl MoveArgs {
                     topic: name.clone(),
                     partition,
                     brokers: self.to.clone(),
+                    folders: Vec::new(),
                 };
                 (partitions.into_iter().map(placement).collect(), vec![topic])
             }
@@ -174,8 +189,26 @@ impl MoveArgs {
         Ok((placements, topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect()))
     }
 
+    async fn start_folder_moves(
+        &self,
+        orders: &[FolderOrder],
+        admin: &Admin,
+        console: &mut Console,
+    ) -> Result<(), Failure> {
+        for order in orders {
+            if !self.dry_run {
+                order.start(admin).await?;
+            }
+            if !console.is_json() {
+                let verb = if self.dry_run { "could move" } else { "moving" };
+                console.line(&format!("{verb} {}", order.describe()))?;
+            }
+        }
+        Ok(())
+    }
+
     fn request(&self, placement: &Placement) -> PartitionMove {
-        let Placement { topic, partition, brokers } = placement;
+        let Placement { topic, partition, brokers, .. } = placement;
         if self.cancel {
             PartitionMove::cancel(topic, *partition)
         } else if self.unpin {

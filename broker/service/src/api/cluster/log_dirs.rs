@@ -1,6 +1,7 @@
 //! Describes the log directories of this broker and the replicas in them.
 
 use std::collections::{BTreeMap, HashSet};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use thalweg_cluster::Image;
@@ -87,12 +88,17 @@ fn answer(services: &Services, request: &Request) -> Response {
             Ok(replicas)
         };
         LogDir {
-            path: dir.path().display().to_string(),
+            path: normal_form(dir.path()).display().to_string(),
             replicas,
             space: space.map(|space| (space.total, space.free)),
         }
     };
     Response { directories: services.table.directories().iter().map(describe).collect() }
+}
+
+/// The absolute path without a final slash, as Kafka reports it. Its tools compare paths as texts.
+fn normal_form(path: &Path) -> PathBuf {
+    std::path::absolute(path).as_deref().unwrap_or(path).components().collect()
 }
 
 /// The replicas in a directory, and the future replicas that move into it. `moves` must be older
