@@ -2,7 +2,7 @@
 
 use super::{Each, Refusal};
 use crate::metadata::image::{Image, Partition, Topic};
-use crate::metadata::record::MetadataRecord;
+use crate::metadata::record::{MetadataRecord, PartitionChanged};
 use crate::metadata::replay_error::ReplayError;
 
 use super::partition_draft::PartitionDraft;
@@ -37,13 +37,30 @@ impl ControllerPlan {
                 return Err(Refusal::NotUpgraded { found: version, needed: record.since() });
             }
         }
-        if !records.is_empty() {
-            let index = self.image.index();
-            let term = self.image.term();
-            self.image.apply_entry(index, term, &records)?;
-            self.records.extend(records);
+        let index = self.image.index();
+        let term = self.image.term();
+        for mut record in records {
+            if let MetadataRecord::PartitionChanged(change) = &mut record {
+                self.skip_epochs_of_namesakes(change);
+            }
+            self.image.apply_entry(index, term, std::slice::from_ref(&record))?;
+            self.records.push(record);
         }
         Ok(())
+    }
+
+    /// Moves a new leader epoch above those of the other topics with the same name. A draft cannot
+    /// do that, because one failure changes the leaders of both topics on the same image.
+    fn skip_epochs_of_namesakes(&self, change: &mut PartitionChanged) {
+        let Some(topic) = self.image.topic(change.topic) else { return };
+        let planned = change.leader_epoch;
+        if topic.partition(change.partition).is_some_and(|old| old.leader_epoch < planned) {
+            let epoch_min = self.image.leader_epoch_min(topic.public_name(), topic.id);
+            change.leader_epoch = planned.max(epoch_min);
+            if change.unclean_epoch == planned {
+                change.unclean_epoch = change.leader_epoch;
+            }
+        }
     }
 
     /// Like [`add`](Self::add), for all records of a request: only together must they keep the

@@ -7,7 +7,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, DirectoryId};
 use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_storage::{LastStop, LogDir};
 
-use super::partition_draft::PartitionDraft;
+use super::partition_draft::{PartitionDraft, raise_leader_epochs};
 use super::plan::ControllerPlan;
 use super::{Refusal, Rules, configs, election, producer_ids, recovery, versions};
 use crate::metadata::cluster_settings::{Balance, SettingEdit};
@@ -253,6 +253,13 @@ fn registered(
 fn lead_again(plan: &mut ControllerPlan, broker: BrokerId) -> Result<(), Refusal> {
     if plan.image().partitions().any(|(_, partition)| partition.leader == broker) {
         plan.add(vec![LeaderEpochsRaised { broker }.into()])?;
+        // That record adds 1, which may give an epoch of a namesake.
+        let image = plan.image();
+        let raised = image.topics().flat_map(|topic| {
+            raise_leader_epochs(topic, image.leader_epoch_min(topic.public_name(), topic.id))
+        });
+        let raised = raised.collect();
+        plan.add(raised)?;
     }
     plan.change_partitions(
         |partition| partition.leader == BrokerId::NONE,

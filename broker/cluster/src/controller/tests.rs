@@ -129,7 +129,9 @@ impl ControllerCluster {
             self.random
         };
         let (records, response) = request.plan(&self.image, &self.rules, &mut random)?;
-        super::ControllerPlan::on(&self.image).add_request(records.clone())?;
+        let mut plan = super::ControllerPlan::on(&self.image);
+        plan.add_request(records)?;
+        let records = plan.into_records();
         if !records.is_empty() {
             let index = self.image.index().next();
             let term = self.image.term();

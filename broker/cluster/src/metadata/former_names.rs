@@ -2,7 +2,8 @@
 //!
 //! Kafka's clients remember leader epochs by the name of a topic, also if its id changes.
 //! librdkafka ignores a leader with a lower epoch, and consumers check their positions only in a
-//! higher epoch. So the epochs of a name rise whenever that name passes to another topic.
+//! higher epoch. So the epochs of a name rise whenever that name passes to another topic. And
+//! each new epoch lies above those of all namesakes, so that an epoch identifies its topic.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

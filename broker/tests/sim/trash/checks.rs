@@ -1,10 +1,10 @@
 //! Checks each decision to purge against the true state, and each purge against the decisions.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use thalweg_cluster::{Image, Partition, Purge, PurgeReason, Topic, Trashed};
-use thalweg_protocol::{TimestampMs, TopicId};
+use thalweg_protocol::{LeaderEpoch, TimestampMs, TopicId, TopicName};
 
 use crate::broker::PurgeDecision;
 use crate::invariants::{CheckResult, ensure};
@@ -18,11 +18,13 @@ pub struct Checks {
     image: Arc<Image>,
     /// The purges for which there was a reason.
     justified: Vec<Purge>,
+    /// The topic that has had each leader epoch of a name, since the last recovery.
+    epochs: BTreeMap<(TopicName, LeaderEpoch), TopicId>,
 }
 
 impl Checks {
     pub fn new(watched: BTreeSet<TopicId>) -> Self {
-        Self { watched, image: Arc::default(), justified: Vec::new() }
+        Self { watched, image: Arc::default(), justified: Vec::new(), epochs: BTreeMap::new() }
     }
 
     /// Notes that the operator asks for the purge of a topic. Returns that purge.
@@ -59,12 +61,14 @@ impl Checks {
     pub fn follow(&mut self, image: &Arc<Image>, totals: &mut SimulationTotals) -> CheckResult {
         let before = std::mem::replace(&mut self.image, Arc::clone(image));
         if image.recovery() > before.recovery() {
+            self.epochs.clear();
             let expiring = image.trash().find(|(_, trashed)| trashed.expiry.is_some());
             return ensure(expiring.is_none(), || {
                 format!("recovered metadata may purge a topic that was restored: {expiring:?}")
             });
         }
         for change in image.changed_topics(&before) {
+            change.new.into_iter().try_for_each(|topic| self.check_epochs(topic))?;
             match (change.old, change.new) {
                 (Some(old), None) if self.watched.contains(&old.id) => {
                     totals.note(self.check_purge(old)?, 1);
@@ -80,6 +84,14 @@ impl Checks {
             }
         }
         Ok(())
+    }
+
+    fn check_epochs(&mut self, topic: &Topic) -> CheckResult {
+        let name = topic.public_name();
+        topic.partitions.iter().map(|partition| partition.leader_epoch).try_for_each(|epoch| {
+            let owner = *self.epochs.entry((name.clone(), epoch)).or_insert(topic.id);
+            ensure(owner == topic.id, || format!("two topics {name} share the epoch {epoch}"))
+        })
     }
 
     fn check_purge(&self, topic: &Topic) -> Result<Occurrence, String> {
