@@ -54,6 +54,7 @@ pub use driver::naming::Naming;
 pub use driver::partition::append::{Accepted, AcceptedMarker, AppendAttempt};
 pub use driver::partition::cleanup::{Deletion, delete_as_leaders, delete_records};
 pub use driver::partition::read::{Fetched, RemoteRead};
+pub use driver::partition::retries::RetrySearch;
 pub use driver::partition::truncation::{Divergence, truncate_diverged};
 pub use driver::partition::{Description, Partition, PartitionParts};
 pub use driver::queries::{

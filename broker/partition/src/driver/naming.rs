@@ -34,4 +34,8 @@ impl Naming {
             figures: None,
         }
     }
+
+    pub(crate) fn is_in_trash(&self) -> bool {
+        self.topic != self.public_name
+    }
 }

@@ -23,6 +23,7 @@ mod damage;
 mod log_lock;
 pub(crate) mod read;
 mod replication;
+pub(crate) mod retries;
 pub(crate) mod truncation;
 
 use std::fmt;

@@ -104,12 +104,16 @@ impl ProducerEntry {
         Some(Err(SequenceError::OutOfOrder { producer, epoch, expected, found }))
     }
 
+    /// The remembered batch with the same epoch and sequences.
+    pub(super) fn remembered(&self, batch: &ProducerBatch) -> Option<&RememberedBatch> {
+        let is_same =
+            |known: &&RememberedBatch| (known.first, known.last) == (batch.first, batch.last);
+        self.batches.iter().rfind(is_same).filter(|_| batch.epoch == self.epoch)
+    }
+
     /// Finds the original of a duplicate, and its last offset or an upper bound of that.
     fn find_stored(&self, batch: &ProducerBatch) -> Option<(SequenceCheck, Offset)> {
-        let mut newest_first = self.batches.iter().rev();
-        if let Some(found) =
-            newest_first.find(|known| (known.first, known.last) == (batch.first, batch.last))
-        {
+        if let Some(found) = self.remembered(batch) {
             let RememberedBatch { last_offset, appended, .. } = *found;
             let original = Duplicate { base_offset: found.base_offset(), last_offset, appended };
             return Some((SequenceCheck::Duplicate(original), last_offset));

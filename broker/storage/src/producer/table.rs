@@ -4,6 +4,7 @@
 //! seals, and `finished.rs` the finished producers.
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
@@ -24,6 +25,9 @@ use super::transaction::{LastMarker, OpenTransaction, TransactionChange, Unknown
 /// The most finished producers without a recent marker, whatever the limit. This also bounds the
 /// replays that have no limit, which may pass millions of transactions in one segment.
 const FINISHED_MAX: usize = 100_000;
+
+/// The most offsets before a marker in which the last batches of its transaction are sought.
+const SEARCHED_OFFSETS_MAX: i64 = 10_000;
 
 /// The limits of a partition's producer state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -172,6 +176,20 @@ impl ProducerTable {
         Some((found.epoch, &found.batches))
     }
 
+    /// The offsets below `end` at which the batch may be stored already. `None` once its producer
+    /// has written at or above `end`.
+    pub fn original_range(&self, header: &BatchHeader, end: Offset) -> Option<Range<Offset>> {
+        let batch = producer_batch(header)?;
+        let known = self.producers.get(&batch.producer)?;
+        known.last_activity().filter(|(offset, _)| *offset < end)?;
+        if let Some(stored) = known.remembered(&batch) {
+            return Some(stored.base_offset()..stored.last_offset.next());
+        }
+        // A marker with a higher epoch has cleared the batches of its transaction.
+        let marker = known.marker.filter(|_| known.epoch > batch.epoch)?;
+        Some(marker.offset.plus(-SEARCHED_OFFSETS_MAX)..marker.offset)
+    }
+
     pub fn open_transaction(&self, producer: ProducerId) -> Option<OpenTransaction> {
         self.producers.get(&producer)?.open_transaction(producer)
     }
@@ -305,6 +323,11 @@ impl ProducerTable {
             return change;
         }
         let batch = producer_batch(header)?;
+        // A merge stores a retry without its records. That must not turn the sequence back.
+        let is_known = |known: &ProducerEntry| known.remembered(&batch).is_some();
+        if header.record_count == 0 && self.producers.get(&batch.producer).is_some_and(is_known) {
+            return None;
+        }
         let opened = self.record(&batch, header.last_offset(), appended, producers_max);
         opened.map(TransactionChange::Opened)
     }

@@ -5,7 +5,9 @@ use std::cell::Cell;
 use bytes::{Bytes, BytesMut};
 use thalweg_client::{AdminError, ErrorCode};
 use thalweg_operations::Failure;
-use thalweg_protocol::batch::{Batch, BatchError, RecordRef, cut_below, patched_head};
+use thalweg_protocol::batch::{
+    Batch, BatchError, RecordRef, cut_below, patched_head, without_records,
+};
 use thalweg_protocol::{Offset, PartitionIndex};
 use thalweg_verdicts::Finding;
 use thalweg_verdicts::table::merge;
@@ -134,7 +136,11 @@ fn moved(batches: &[Batch], own_end: Offset) -> Bytes {
 /// Whether the copy has each record of the original, which may have been compacted since.
 fn is_copy(original: &Batch, copy: &Batch, own_end: Offset) -> Result<bool, BatchError> {
     let has_offset = copy.header.base_offset == own_end.plus(original.header.base_offset.get());
-    if has_offset && copy.bytes()[HEAD_BYTES..] == original.bytes()[HEAD_BYTES..] {
+    let has_body = |batch: &[u8]| has_offset && copy.bytes()[HEAD_BYTES..] == batch[HEAD_BYTES..];
+    // The leader keeps only the header of a retry, once it has found the records in its own log.
+    let is_retry =
+        original.header.is_idempotent() && has_body(&without_records(&original.header).1);
+    if is_retry || has_body(original.bytes()) {
         return Ok(true);
     }
     let originals = original.records()?;

@@ -186,7 +186,10 @@ impl Partition {
         let log = self.open(&mut guard)?;
         let now = prepare_expiry(log, clock);
         if let Some(now) = now {
-            log.expire_producers(now);
+            // A merge needs the producers of a deleted topic to recognise their retries.
+            if !self.naming.load().is_in_trash() {
+                log.expire_producers(now);
+            }
             log.thin_append_times(now);
         }
         self.naming.load().traffic.displaced_producers.increment(log.take_displaced_producers());

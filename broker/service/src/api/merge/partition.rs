@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 use thalweg_cluster::TopicMerge;
 use thalweg_config::ValidationAction;
 use thalweg_partition::{
-    Fetched, MirroredAppend, Partition, PartitionError, ReadFrom, ReadRequest,
+    Fetched, MirroredAppend, Partition, PartitionError, ReadFrom, ReadRequest, RetrySearch,
 };
 use thalweg_protocol::batch::{
     AbortFilter, Batch, BatchError, BatchReader, RecordVisitor, without_records,
@@ -88,6 +88,8 @@ async fn work(
         }
         MergeAction::Append if merge.is_some() && partition.is_mirror() => {
             check(services, context, &partition, batches.clone()).await?;
+            let batches =
+                without_retries(services, context, &partition, batches, log.own_end).await?;
             let append = MirroredAppend {
                 leader_epoch: LeaderEpoch::UNCHECKED,
                 expected_end: Some(offset),
@@ -249,6 +251,24 @@ fn visit_records(
         visitor.finish(batch.header.record_count);
     }
     Ok(has_keys)
+}
+
+async fn without_retries(
+    services: &Services,
+    context: &Context,
+    partition: &Arc<Partition>,
+    copies: Bytes,
+    own_end: Offset,
+) -> Result<Bytes, Failure> {
+    let log = Arc::clone(partition);
+    let mut search = run_blocking(move || RetrySearch::new(&log, copies, own_end)).await?;
+    while let Some(offset) = search.next_offset() {
+        let log = Arc::clone(partition);
+        let stored = read(services, context, log, offset, Isolation::ReadCommitted).await?;
+        let compared = run_blocking(move || search.compare(stored)).await;
+        search = compared.map_err(|error| Failure::new(error.code(), error.to_string()))?;
+    }
+    Ok(search.finish())
 }
 
 async fn append_copy(
