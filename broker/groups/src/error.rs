@@ -179,6 +179,8 @@ pub enum GroupError {
     /// A consumer must not take a position in a topic that is about to be replaced.
     #[error("{name}: another topic is about to take the name; ask again")]
     Held { name: String },
+    #[error("group {group:?}: topic {topic} is being merged with a deleted topic; join again")]
+    Merging { group: String, topic: String },
     /// A member's offset may be below the log start, which only the partition's leader knows.
     #[error("{name}: its leader has not named the log start; ask again")]
     UnknownLogStart { name: String },
@@ -258,7 +260,7 @@ impl GroupError {
             Self::NotOwned { .. } => ErrorCode::NotOwned,
             Self::UnknownTopic { .. } => ErrorCode::UnknownTopic,
             Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
-            Self::AwaitsRebalance { .. } | Self::UnknownHold { .. } => {
+            Self::AwaitsRebalance { .. } | Self::UnknownHold { .. } | Self::Merging { .. } => {
                 ErrorCode::CoordinatorLoading
             }
             Self::Held { .. } | Self::UnknownLogStart { .. } => ErrorCode::UnstableOffsets,

@@ -91,10 +91,7 @@ impl Member {
     /// next heartbeat, so with ACLs only the topics of its target match.
     pub(crate) fn may_match(&self, topic: TopicId, topics: &dyn ClusterTopics) -> bool {
         match &self.viewer {
-            Some(Viewer::Unrestricted) => true,
-            Some(Viewer::User { name, token_groups, address }) => {
-                topics.may_describe(name, token_groups, *address, topic)
-            }
+            Some(viewer) => viewer.may_describe(topic, topics),
             None => !topics.has_acls() || self.target.has_topic(topic),
         }
     }

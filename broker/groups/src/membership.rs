@@ -12,17 +12,19 @@ use thalweg_safeguards::defects::{Defect, planted};
 
 use crate::assignor::assignor;
 use crate::error::GroupError;
+use crate::group::Group;
 use crate::kind::MemberRole;
 use crate::limits::{self, check_count, check_named_group};
 use crate::member::Member;
 use crate::options::GroupContext;
 use crate::partitions::Partitions;
+use crate::pattern::Pattern;
 use crate::record::{Name, ShardRecord};
 use crate::request::{Heartbeat, HeartbeatAnswer, Subscription};
 use crate::state::Groups;
 use crate::stored::{Current, StoredMember};
 use crate::subscription::{self, check_names};
-use crate::{classic, queue, starts};
+use crate::{classic, merged_topics, queue, starts};
 
 /// The maximum length of a member or instance id, in bytes.
 const MEMBER_BYTES_MAX: usize = 255;
@@ -174,6 +176,7 @@ fn join(
     // Compile the pattern last, after every check that can reject the join.
     let pattern = subscription::compile_pattern(groups, &beat.group, &stored.subscription)?;
     if role == MemberRole::Consumer {
+        check_merges(context, beat, &stored.subscription, pattern.as_deref())?;
         classic::make_consumer(groups, context, &group, guests);
     } else {
         queue::make_queue(groups, context, &group);
@@ -290,11 +293,10 @@ fn renew(
             current: member.current.epoch,
         });
     };
+    // First, because a member that waits for a merge counts on its session.
+    member.touch(context.now);
     if claim == EpochClaim::Current {
-        update_subscription(groups, beat, &group, &id)?;
-    }
-    if let Some(member) = groups.member(&group, &id) {
-        member.touch(context.now);
+        update_subscription(groups, context, beat, &group, &id)?;
     }
     Ok(claim)
 }
@@ -302,6 +304,7 @@ fn renew(
 /// Applies a changed subscription or assignor.
 fn update_subscription(
     groups: &mut Groups,
+    context: &GroupContext<'_>,
     beat: &Heartbeat,
     group: &Name,
     id: &Name,
@@ -322,11 +325,27 @@ fn update_subscription(
     if changes_subscription {
         next.subscription = beat.subscription(&next.subscription);
         pattern = subscription::compile_pattern(groups, &beat.group, &next.subscription)?;
+        if !groups.table.get(group).is_some_and(Group::is_queue) {
+            check_merges(context, beat, &next.subscription, pattern.as_deref())?;
+        }
     }
     groups.write(ShardRecord::Member(Arc::clone(group), Arc::clone(id), Some(next)));
     subscription::keep_pattern(groups, group, id, pattern);
     groups.change(group);
     Ok(())
+}
+
+fn check_merges(
+    context: &GroupContext<'_>,
+    beat: &Heartbeat,
+    subscription: &Subscription,
+    pattern: Option<&Pattern>,
+) -> Result<(), GroupError> {
+    merged_topics::check_join(context, &beat.group, |id, name| {
+        let is_matched = pattern.is_some_and(|pattern| pattern.matches(name));
+        subscription.names.iter().any(|named| named == name)
+            || is_matched && beat.viewer.may_describe(id, context.topics)
+    })
 }
 
 /// A missing member has already left.

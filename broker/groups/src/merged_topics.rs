@@ -1,14 +1,13 @@
 //! The positions of a group in a deleted topic and in the newer topic that is merged with it.
 //!
 //! The merge carries the positions over while it holds the newer topic. Consumers commit by name,
-//! so a member that kept its position in the newer topic would overwrite the result. So the members
-//! are fenced, and get no committed offset until the hold ends.
+//! so a member that kept its position in the newer topic would overwrite the result. So a merge
+//! needs groups without members, and nobody joins while it runs.
 
 use std::sync::Arc;
 
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 
-use crate::classic;
 use crate::error::GroupError;
 use crate::group::Group;
 use crate::options::GroupContext;
@@ -16,14 +15,34 @@ use crate::record::Name;
 use crate::request::{CommittedOffset, GroupInMerge, MergeGroup, StoredPosition};
 use crate::state::Groups;
 
+/// The time for which a commit shows that its consumer runs: three of Kafka's default intervals.
+/// The refusal `active-group` and the manual name this time.
+const RECENT_MS: i64 = 15_000;
+
+/// Rejects a consumer that would read the newer topic of a running merge. `subscribes` gets the id
+/// and the name of each such topic.
+pub(crate) fn check_join(
+    context: &GroupContext<'_>,
+    group: &str,
+    subscribes: impl Fn(TopicId, &str) -> bool,
+) -> Result<(), GroupError> {
+    for id in context.topics.topics_in_merge() {
+        if let Some(name) = context.topics.name_of(id).filter(|name| subscribes(id, name)) {
+            return Err(GroupError::Merging { group: group.to_owned(), topic: name.to_owned() });
+        }
+    }
+    Ok(())
+}
+
 /// Applies the changes of the request, and returns the group's positions.
 pub(crate) fn merge(
     groups: &mut Groups,
     context: &GroupContext<'_>,
     merge: &MergeGroup,
 ) -> Result<GroupInMerge, GroupError> {
-    let is_change = merge.fences_members || !merge.positions.is_empty();
-    if is_change && context.topics.hold_of(merge.newer) != Some((merge.topic, merge.hold)) {
+    // A coordinator that knows the hold rejects joins, so its count of members stays true.
+    let needs_hold = merge.hold != 0 || !merge.positions.is_empty();
+    if needs_hold && context.topics.hold_of(merge.newer) != Some((merge.topic, merge.hold)) {
         return Err(GroupError::UnknownHold { group: merge.group.clone() });
     }
     // A deposed coordinator would miss later commits.
@@ -33,8 +52,9 @@ pub(crate) fn merge(
     };
     let name = Arc::clone(name);
     let is_queue = group.is_queue();
-    if merge.fences_members && !is_queue && reads(context, group, merge.newer) {
-        fence_members(groups, context, &name);
+    if merge.needs_no_members && !is_queue && reads(context, group, merge.newer) {
+        let members = group.named_members();
+        return Err(GroupError::NotEmpty { group: merge.group.clone(), members });
     }
     for position in &merge.positions {
         let partition = TopicPartition::new(merge.topic, position.partition);
@@ -53,17 +73,18 @@ fn reads(context: &GroupContext<'_>, group: &Group, topic: TopicId) -> bool {
         || group.classic_owners(topics).keys().any(|partition| partition.topic == topic)
 }
 
-fn fence_members(groups: &mut Groups, context: &GroupContext<'_>, name: &Name) {
-    let Some(group) = groups.table.get(name) else { return };
-    let members: Vec<Name> = group.members.keys().cloned().collect();
-    let classic: Vec<Name> = group.classic.members.keys().cloned().collect();
-    for member in &members {
-        groups.forget_member(name, member);
-        groups.change(name);
-    }
-    for member in &classic {
-        classic::remove_member(groups, context, name, member);
-    }
+/// Whether a consumer that is no member has just committed in the topic. The commits of members
+/// that have left do not count, and neither does a reset.
+fn has_recent_commit(context: &GroupContext<'_>, group: &Group, topic: TopicId) -> bool {
+    let left = group.empty_since(context.wall).filter(|_| group.epoch().get() > 0);
+    let is_recent = |committed: &CommittedOffset| {
+        !committed.is_empty_entry()
+            && Some(committed.commit_time) > left
+            && context.wall.since(committed.commit_time).abs() < RECENT_MS
+    };
+    let mut offsets = group.offsets.iter();
+    !group.figures.was_reset()
+        && offsets.any(|(partition, committed)| partition.topic == topic && is_recent(committed))
 }
 
 fn write_position(
@@ -93,9 +114,10 @@ fn describe(
 ) -> GroupInMerge {
     let Some(group) = groups.table.get(name) else { return GroupInMerge::default() };
     let mut pending = groups.pending_offsets.partitions(name);
+    let members = if reads(context, group, merge.newer) { group.count() } else { 0 };
     GroupInMerge {
         is_queue: group.is_queue(),
-        readers: if reads(context, group, merge.newer) { group.count() } else { 0 },
+        readers: members.max(has_recent_commit(context, group, merge.newer).into()),
         has_pending_offsets: pending.any(|it| [merge.topic, merge.newer].contains(&it.topic)),
         older: positions_in(group, merge.topic),
         newer: positions_in(group, merge.newer),

@@ -153,6 +153,11 @@ pub trait ClusterTopics: Sync {
         None
     }
 
+    /// The newer topics of the merges that are running.
+    fn topics_in_merge(&self) -> Vec<TopicId> {
+        Vec::new()
+    }
+
     /// Whether only copiers write to the topic.
     fn is_mirror(&self, _: TopicId) -> bool {
         false

@@ -218,8 +218,8 @@ pub struct MergeGroup {
     pub newer: TopicId,
     /// The number of the current hold, which each change needs; otherwise 0.
     pub hold: u64,
-    /// Whether to fence the members of a consumer group that reads the newer topic.
-    pub fences_members: bool,
+    /// Whether to fail if members of a consumer group read the newer topic.
+    pub needs_no_members: bool,
     /// The new positions in the topic in the trash.
     pub positions: Vec<StoredPosition>,
 }
@@ -239,7 +239,8 @@ pub struct StoredPosition {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupInMerge {
     pub is_queue: bool,
-    /// The number of members, if they read the newer topic.
+    /// The number of members, if they read the newer topic; at least 1 after a recent commit there
+    /// by a consumer that is no member.
     pub readers: usize,
     pub has_pending_offsets: bool,
     pub older: Vec<StoredPosition>,

@@ -7,6 +7,10 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use thalweg_protocol::TopicId;
+
+use crate::options::ClusterTopics;
+
 /// The sender of a heartbeat, as far as access rules apply to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Viewer {
@@ -15,4 +19,15 @@ pub enum Viewer {
     /// It may describe the topics that the ACLs allow for this user, the groups of its token, and
     /// this address.
     User { name: Arc<str>, token_groups: Arc<[String]>, address: IpAddr },
+}
+
+impl Viewer {
+    pub(crate) fn may_describe(&self, topic: TopicId, topics: &dyn ClusterTopics) -> bool {
+        match self {
+            Self::Unrestricted => true,
+            Self::User { name, token_groups, address } => {
+                topics.may_describe(name, token_groups, *address, topic)
+            }
+        }
+    }
 }

@@ -4,13 +4,14 @@
 use thalweg_client::{Admin, DeleteTopic, RestoreTopic};
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;
+use thalweg_protocol::kafka::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use thalweg_protocol::kafka::offset_commit::OffsetCommitRequest;
 use thalweg_protocol::kafka::offset_for_leader_epoch::{
     EpochPartition, EpochTopic, OffsetForLeaderEpochRequest,
 };
 use thalweg_protocol::native::{MergeGroupRequest, MergeStep, MergeTopicRequest};
 use thalweg_protocol::{LeaderEpoch, TopicId};
-use thalweg_test::internal::one_broker::{create, within};
+use thalweg_test::internal::one_broker::{Fixture, create, within};
 
 use crate::kafka::client::{CLIENT_ID, KafkaClient};
 use crate::kafka::data::batch;
@@ -166,42 +167,79 @@ async fn position_in_a_namesake_returns_to_the_restored_start() {
     assert!(end_of(&mut client, LeaderEpoch::FIRST).await >= 3);
 }
 
+/// Joins with both protocols, and with a pattern. Returns the error of each first request.
+async fn join_errors(fixture: &Fixture, prefix: &str) -> [ErrorCode; 3] {
+    let mut member = RawMember::new(fixture, &format!("{prefix}-classic"), 3).await;
+    let classic = member.client.call(3, &member.request).await.error_code;
+    let mut named = heartbeat(&format!("{prefix}-named"), "t");
+    let by_name = member.client.call(1, &named).await.error_code;
+    named.group_id = format!("{prefix}-pattern");
+    named.subscribed_topic_names = Some(Vec::new());
+    named.subscribed_topic_regex = Some("t.*".to_owned());
+    [classic, by_name, member.client.call(1, &named).await.error_code]
+}
+
+fn heartbeat(group: &str, topic: &str) -> ConsumerGroupHeartbeatRequest {
+    ConsumerGroupHeartbeatRequest {
+        group_id: group.to_owned(),
+        member_id: "m".to_owned(),
+        rebalance_timeout_ms: 300_000,
+        subscribed_topic_names: Some(vec![topic.to_owned()]),
+        topic_partitions: Some(Vec::new()),
+        ..Default::default()
+    }
+}
+
 #[tokio::test]
-async fn fenced_member_cannot_overwrite_a_merged_offset() {
+async fn joins_are_rejected_until_the_merge_ends() {
+    const REJECTED: ErrorCode = ErrorCode::COORDINATOR_LOAD_IN_PROGRESS;
+    for end in [MergeStep::Release, MergeStep::Finish] {
+        let fixture = start().await;
+        let admin = fixture.client().admin();
+        let topic = put_into_trash(&fixture.client(), "t").await;
+        create(&fixture.client(), "t", 2, &[]).await;
+        let newer = within(admin.describe_topic("t")).await.unwrap().id;
+        let step = async |step, hold| {
+            let request = MergeTopicRequest { topic, newer, step, hold };
+            within(admin.merge_topic(request)).await.unwrap().hold
+        };
+        step(MergeStep::Begin, 0).await;
+        let mut client = KafkaClient::connect(&fixture).await;
+        let other = client.call(1, &heartbeat("other", "u")).await;
+        assert_eq!(other.error_code, ErrorCode::NONE);
+        let mut changed = heartbeat("other", "t");
+        changed.member_epoch = other.member_epoch;
+        assert_eq!(client.call(1, &changed).await.error_code, REJECTED);
+        assert_eq!(join_errors(&fixture, "during").await, [REJECTED; 3]);
+
+        let hold = if end == MergeStep::Finish { step(MergeStep::Hold, 0).await } else { 0 };
+        step(end, hold).await;
+        assert_eq!(join_errors(&fixture, "after").await, [ErrorCode::NONE; 3]);
+        assert_eq!(client.call(1, &changed).await.error_code, ErrorCode::NONE);
+    }
+}
+
+/// The command of release 0.6.0 sends this request to fence the members, and then goes on.
+#[tokio::test]
+async fn coordinator_refuses_to_move_the_offsets_of_members() {
     let fixture = start().await;
     let admin = fixture.client().admin();
-    let mut client = KafkaClient::connect(&fixture).await;
-    client.call(8, &commit("g", 7)).await;
     let topic = put_into_trash(&fixture.client(), "t").await;
     create(&fixture.client(), "t", 2, &[]).await;
     let newer = within(admin.describe_topic("t")).await.unwrap().id;
     let mut member = RawMember::new(&fixture, "g", 5).await;
     member.join().await;
     member.sync(&[]).await;
-    assert_eq!(member.commit(30).await, ErrorCode::NONE);
-
-    let step = async |step, hold| {
+    let mut hold = 0;
+    for step in [MergeStep::Begin, MergeStep::Hold] {
         let request = MergeTopicRequest { topic, newer, step, hold };
-        within(admin.merge_topic(request)).await.unwrap().hold
-    };
-    step(MergeStep::Begin, 0).await;
-    let hold = step(MergeStep::Hold, 0).await;
+        hold = within(admin.merge_topic(request)).await.unwrap().hold;
+    }
     let group = "g".to_owned();
-    let fence = MergeGroupRequest {
-        group,
-        topic,
-        newer,
-        hold,
-        fences_members: true,
-        positions: Vec::new(),
-    };
-    within(admin.merge_group(fence)).await.unwrap();
-    let held = client.call(9, &offset_fetch("g")).await;
-    assert_eq!(
-        held.groups[0].topics[0].partitions[0].error_code,
-        ErrorCode::UNSTABLE_OFFSET_COMMIT
-    );
-    step(MergeStep::Finish, hold).await;
-    assert_eq!(member.commit(31).await, ErrorCode::UNKNOWN_MEMBER_ID);
-    assert_eq!(committed(&mut client, 9, "g").await.0, 7);
+    let positions = Vec::new();
+    let request =
+        MergeGroupRequest { group, topic, newer, hold, needs_no_members: true, positions };
+    let refusal = within(admin.merge_group(request)).await.unwrap_err().to_string();
+    assert!(refusal.contains("has members"), "{refusal}");
+    assert_eq!(member.heartbeat().await, ErrorCode::NONE);
 }

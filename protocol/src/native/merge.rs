@@ -18,12 +18,14 @@ enumeration! {
     pub enum MergeStep as u8 {
         /// Only tells whether the merge can begin.
         1 => Check,
-        /// Lets the deleted topic accept copies, and removes its expiry.
+        /// Lets the deleted topic accept copies, and removes its expiry. From metadata version 9 on,
+        /// it also rejects the joins of the newer topic's consumers for 90 seconds; repeat it.
         2 => Begin,
         /// Begins a hold: the newer topic takes no new writes, delivers no jobs, and gives no
-        /// committed offsets to consumers. The controller ends a hold after 90 seconds.
+        /// committed offsets to consumers, whose joins are rejected. A hold ends after 90 seconds.
         3 => Hold,
-        /// Ends the hold, unless a later hold has replaced it.
+        /// Ends the hold, unless a later hold has replaced it. The number 0 ends only the
+        /// rejection of joins that `Begin` has started.
         4 => Release,
         /// Deletes the newer topic for good, and restores the deleted topic, if the hold still
         /// lasts.
@@ -43,7 +45,8 @@ enumeration! {
         2 => Read,
         /// Fails with `InvalidRecord` if the topic's validation or compaction refuses a record.
         3 => Check,
-        /// Checks the batches, and appends them like `AppendMirrored`.
+        /// Checks the batches, and appends them like `AppendMirrored`. The retry of a batch that
+        /// the deleted topic has already is stored without its records.
         4 => Append,
     }
 }
@@ -151,9 +154,9 @@ message! {
         pub newer: TopicId,
         /// The number of the current hold, which each change needs; otherwise 0.
         pub hold: u64,
-        /// Whether to fence the members of a consumer group that reads the newer topic. They commit
-        /// by name, so they would overwrite the offsets in the restored topic.
-        pub fences_members: bool,
+        /// Whether to fail with `GroupNotEmpty` if members of a consumer group read the newer
+        /// topic. They commit by name, so they would overwrite the offsets in the restored topic.
+        pub needs_no_members: bool,
         /// The new positions in the deleted topic.
         pub positions: Vec<GroupPosition>,
     }
@@ -164,7 +167,8 @@ message! {
         pub is_queue: bool,
         /// Whether the queue keeps the order of each key.
         pub orders_by_key: bool,
-        /// The number of its members, if they read the newer topic.
+        /// The number of its members, if they read the newer topic. At least 1 if a consumer that
+        /// is no member has committed there in the last 15 seconds.
         pub readers: u32,
         /// Whether an open transaction has offsets in either topic.
         pub has_pending_offsets: bool,

@@ -76,8 +76,6 @@ fn describe(stage: MergeStage) -> String {
         MergeStage::Copying(count) => format!("copied {}", records(count)),
         MergeStage::Verifying(count) => format!("verified {}", records(count)),
         MergeStage::StoppingWrites => "stopping the writes".to_owned(),
-        MergeStage::AwaitingReaders => "waiting for commits and running jobs".to_owned(),
-        MergeStage::FencingMembers => "making the consumers join again".to_owned(),
         MergeStage::MovingOffsets => "moving the offsets".to_owned(),
         MergeStage::Finishing => "restoring the topic".to_owned(),
     }

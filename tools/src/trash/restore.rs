@@ -19,14 +19,14 @@ const UNAVAILABLE_MAX: usize = 3;
 /// Options of `thalweg trash restore`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "If a newer topic has the name, choose --merge, --as or --displace. Before --displace, stop the producers and consumers of the newer topic. With a pattern, the command restores all topics that it can, and fails if others remain."
+    after_help = "If a newer topic has the name, choose --merge, --as or --displace. Before --merge, stop the consumers of the newer topic, and before --displace also its producers. With a pattern, the command restores all topics that it can, and fails if others remain."
 )]
 pub(crate) struct RestoreArgs {
     /// The topic's former name, or its id; 'payments.*' stands for all topics with this prefix
     #[arg(add = ArgValueCandidates::new(complete::trashed_topics))]
     topic: String,
-    /// Append the records of a newer topic that has taken the name, and replace it while its
-    /// clients run
+    /// Append the records of a newer topic that has taken the name, and replace it. Stop its
+    /// consumers first; producers and the workers of queues may go on
     #[arg(long, conflicts_with_all = ["name", "displace"])]
     merge: bool,
     /// Only check the merge, and say which groups would repeat records
@@ -54,7 +54,7 @@ impl RestoreArgs {
         }
         let admin = self.connect.client()?.admin();
         let entries = self.select(&admin).await?;
-        // An interrupted merge must let the producers write again.
+        // An interrupted merge must let producers write and consumers join again.
         let mut signals = self.merge.then(EndSignals::watch).transpose()?;
         let mut rest = Vec::new();
         let mut unavailable = 0;

@@ -3,12 +3,15 @@
 //! ```text
 //! in the trash -> merging:  Begin; the topic accepts copies, and no longer expires
 //! merging      -> held:     Hold; the newer topic takes no writes. A later hold replaces it
-//! held         -> merging:  Release
+//! held         -> merging:  Release, with the number of the hold
 //! held         -> restored: Finish; the newer topic is deleted for good in the same entry
 //! ```
 //!
 //! The client finishes a merge once it has verified the copy during one hold. So `Finish` names
 //! that hold, and is refused if writes were possible since. A restore or a purge ends a merge, too.
+//!
+//! Each `Begin` also renews the lease, which `Release` ends with its number or with 0. The lease
+//! only keeps consumers from spoiling a long copy: it is the hold that makes the last step safe.
 
 use thalweg_protocol::TopicId;
 
@@ -52,18 +55,22 @@ pub(crate) fn change_merge(
     let topic = image.topic(id);
     let merge = topic.and_then(|topic| topic.merge()).filter(|merge| merge.newer == newer);
     let topics = || MergedTopics::find(image, id, newer);
+    let number = Some(image.index().next().get());
     match (change, merge) {
-        (MergeChange::Begin, None) => topics()?.begin(),
-        (MergeChange::Begin, Some(_)) => topics().map(|_| Vec::new()),
+        (MergeChange::Begin, None) => topics()?.begin(number),
+        (MergeChange::Begin, Some(merge)) => {
+            Ok(mark(topics()?.deleted, TopicMerge { lease: number, ..merge }))
+        }
         (MergeChange::Hold, Some(merge)) => {
-            let hold = Some(image.index().next().get());
-            Ok(mark(topics()?.deleted, TopicMerge { hold, ..merge }))
+            Ok(mark(topics()?.deleted, TopicMerge { hold: number, ..merge }))
         }
-        (MergeChange::Release { hold }, Some(merge)) if merge.hold == Some(hold) => {
-            let released = TopicMerge { hold: None, ..merge };
-            Ok(topic.map_or_default(|topic| mark(topic, released)))
+        (MergeChange::Release { hold: ended }, Some(merge)) => {
+            let hold = merge.hold.filter(|hold| *hold != ended);
+            let lease = merge.lease.filter(|lease| ![*lease, 0].contains(&ended));
+            let released = TopicMerge { hold, lease, ..merge };
+            Ok(topic.filter(|_| released != merge).map_or_default(|topic| mark(topic, released)))
         }
-        (MergeChange::Release { .. }, _) => Ok(Vec::new()),
+        (MergeChange::Release { .. }, None) => Ok(Vec::new()),
         (MergeChange::Finish { hold }, Some(merge)) if merge.hold == Some(hold) => {
             topics()?.finish()
         }
@@ -120,12 +127,12 @@ impl<'a> MergedTopics<'a> {
     }
 
     /// The copies get leader epochs of their own, by which each leader finds the first copy.
-    fn begin(&self) -> Result<Vec<MetadataRecord>, Refusal> {
+    fn begin(&self, lease: Option<u64>) -> Result<Vec<MetadataRecord>, Refusal> {
         // A merge that cannot finish must not begin.
         self.finish()?;
         let first_epoch =
             self.deleted.highest_leader_epoch().max(self.newer.highest_leader_epoch()).next();
-        let merge = TopicMerge { newer: self.newer.id, first_epoch, hold: None };
+        let merge = TopicMerge { newer: self.newer.id, first_epoch, hold: None, lease };
         Ok([mark(self.deleted, merge), raise_leader_epochs(self.deleted, first_epoch)].concat())
     }
 

@@ -668,11 +668,12 @@ impl Image {
     }
 
     /// The lowest leader epoch that a partition of `topic` may have under this name: above the
-    /// epochs of all other topics that have had the name. `former_names.rs` has the reason.
+    /// epochs of all other topics that have or had the name. `former_names.rs` has the reason.
     pub fn leader_epoch_min(&self, name: &TopicName, topic: TopicId) -> LeaderEpoch {
-        let others = self.trashed_named(name.as_str()).filter(|other| other.id != topic);
-        let in_trash = others.map(|other| other.highest_leader_epoch()).max();
-        let highest = in_trash.max(self.former_names.highest_epoch(name));
+        let named = self.trashed_named(name.as_str()).chain(self.topic_named(name.as_str()));
+        let others = named.filter(|other| other.id != topic);
+        let highest = others.map(|other| other.highest_leader_epoch()).max();
+        let highest = highest.max(self.former_names.highest_epoch(name));
         highest.map_or(LeaderEpoch::FIRST, LeaderEpoch::next)
     }
 
@@ -737,6 +738,12 @@ impl Image {
     pub fn hold_of(&self, newer: TopicId) -> Option<(TopicId, u64)> {
         let deleted = self.topics.merging_with(newer)?;
         Some((deleted.id, deleted.merge()?.hold?))
+    }
+
+    /// The newer topics of the merges that have a lease or a hold.
+    pub fn topics_in_merge(&self) -> impl Iterator<Item = TopicId> {
+        let merges = self.topics.merging().filter_map(|topic| topic.merge());
+        merges.filter(|merge| merge.lease.or(merge.hold).is_some()).map(|merge| merge.newer)
     }
 
     /// The state that decides who may write to the topic. A deleted topic accepts the copies of its

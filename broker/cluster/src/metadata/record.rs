@@ -186,7 +186,7 @@ kinds! {
     DirectoryRegistered = 4, versions [1];
     /// A broker has restarted and leads the same partitions again, in a new epoch.
     LeaderEpochsRaised = 5, versions [1];
-    TopicCreated = 6, versions [1, 2, 4, 7, 8];
+    TopicCreated = 6, versions [1, 2, 4, 7, 8, 9];
     PartitionsAdded = 7, versions [1, 2, 4];
     TopicConfigChanged = 8, versions [1];
     TopicDeleted = 9, versions [1];
@@ -231,7 +231,7 @@ kinds! {
     CatalogWritten = 36, versions [5];
     StoreClaimChanged = 37, versions [5, 6];
     StoreProblemChanged = 38, versions [5];
-    TopicRenamed = 39, versions [7, 8];
+    TopicRenamed = 39, versions [7, 8, 9];
     NamesLost = 40, versions [8];
     SpaceStopsChanged = 43, versions [8];
     FormerPasswordChanged = 45, versions [8];

@@ -33,6 +33,9 @@ fields! {
         pub first_epoch: LeaderEpoch,
         /// Set while the newer topic is stopped: the index of the entry that has begun the hold.
         pub hold: Option<u64>,
+        /// Set while a command runs the merge: the index of the entry that has renewed this last.
+        /// No consumer joins a group for the newer topic meanwhile.
+        pub lease: Option<u64> = since 9 else None,
     }
 }
 

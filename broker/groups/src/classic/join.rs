@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use thalweg_protocol::GroupEpoch;
 
+use super::consumer_protocol::{CONSUMER, subscribed_topics};
 use super::membership::identify;
 use super::rebalance::begin_rebalance;
 use super::request::{JoinGroup, Joined, MemberProtocol};
@@ -15,6 +16,7 @@ use crate::error::GroupError;
 use crate::group::Group;
 use crate::kind::GroupKind;
 use crate::limits::{self, check_named_group};
+use crate::merged_topics;
 use crate::options::GroupContext;
 use crate::pending::Waiter;
 use crate::record::{Name, ShardRecord};
@@ -101,6 +103,10 @@ pub(super) fn admit(
     check_named_group(&join.group)?;
     groups.refuse_queue(&join.group)?;
     check_join(groups, join)?;
+    merged_topics::check_join(context, &join.group, |_, name| {
+        let mut lists = join.protocols.iter().filter_map(|it| subscribed_topics(&it.subscription));
+        join.protocol_type == CONSUMER && lists.any(|names| names.contains(name))
+    })?;
     let group: Name = join.group.as_str().into();
     let entrant = classify_entrant(groups, &group, join)?;
     check_protocols(groups, &group, join, &entrant)?;

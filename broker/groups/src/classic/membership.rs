@@ -168,7 +168,7 @@ fn remove_leaver(
 }
 
 /// Removes a member that has left or expired. The others must join again.
-pub(crate) fn remove_member(
+pub(super) fn remove_member(
     groups: &mut Groups,
     context: &GroupContext<'_>,
     group: &Name,

@@ -45,7 +45,7 @@ mod tests;
 pub(crate) use conversion::{forget_other_form, make_consumer, plan_guests};
 pub(crate) use expiry::{abandon, expire_members, load};
 pub(crate) use join::join;
-pub(crate) use membership::{heartbeat, leave, remove_member};
+pub(crate) use membership::{heartbeat, leave};
 pub(crate) use rebalance::try_complete_rebalance;
 pub use request::{
     ClassicHeartbeat, JoinGroup, Joined, JoinedMember, LeaveGroup, Leaver, MemberProtocol,

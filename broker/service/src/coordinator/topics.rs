@@ -78,6 +78,10 @@ impl ClusterTopics for ImageTopics {
         self.image.hold_of(id)
     }
 
+    fn topics_in_merge(&self) -> Vec<TopicId> {
+        self.image.topics_in_merge().collect()
+    }
+
     fn is_mirror(&self, id: TopicId) -> bool {
         self.image.topic(id).is_some_and(|topic| topic.is_mirror())
     }

@@ -1,4 +1,5 @@
-//! Ends the holds of merges whose command has stopped, so that producers can write again.
+//! Ends the holds and leases of merges whose command has stopped, so that producers can write and
+//! consumers can join again.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,17 +11,19 @@ use tokio::time::Instant;
 /// Java's producer gives a record up after two minutes.
 const HOLD_MAX: Duration = Duration::from_secs(90);
 
-/// The times since which this broker knows the current holds, by their numbers.
+/// The times since which this broker knows the current holds and leases, by their numbers.
 #[derive(Debug, Default)]
 pub(super) struct HoldAges(BTreeMap<u64, Instant>);
 
 impl HoldAges {
-    /// The requests that release the holds which have lasted too long.
+    /// The requests that release the holds and leases which have lasted too long.
     pub(super) fn overdue(&mut self, image: &Image, now: Instant) -> Vec<ChangeMerge> {
-        let releases = image.trash().filter_map(|(topic, trashed)| {
-            let TopicMerge { newer, hold, .. } = trashed.merge?;
-            let change = MergeChange::Release { hold: hold? };
-            Some((hold?, ChangeMerge { topic: topic.id, newer, change, validate_only: false }))
+        let merges = image.trash().filter_map(|(topic, trashed)| Some((topic.id, trashed.merge?)));
+        let releases = merges.flat_map(|(topic, TopicMerge { newer, hold, lease, .. })| {
+            hold.into_iter().chain(lease).map(move |hold| {
+                let change = MergeChange::Release { hold };
+                (hold, ChangeMerge { topic, newer, change, validate_only: false })
+            })
         });
         self.select(releases.collect(), now)
     }

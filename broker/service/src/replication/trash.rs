@@ -97,7 +97,7 @@ impl Purger {
         for release in holds.overdue(&self.metadata.image(), Instant::now()) {
             let id = release.newer;
             if self.metadata.execute(release, REQUEST_TIMEOUT).await.is_ok() {
-                tracing::warn!(%id, "a merge has not finished, so its newer topic takes writes again; repeat the merge");
+                tracing::warn!(%id, "a merge has not finished, so its newer topic is open again; repeat the merge");
             }
         }
     }

@@ -239,7 +239,7 @@ fn merges() -> Vec<RightsRow> {
             topic: it.id,
             newer: it.id,
             hold: 0,
-            fences_members: false,
+            needs_no_members: false,
             positions: Vec::new(),
         }),
     ]

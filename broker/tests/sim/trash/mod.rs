@@ -7,6 +7,8 @@
 //! | No live topic is purged. A topic in the trash is purged only on request, after its expiry in true time, or for a full disk. After a recovery, only a request purges it. | `checks` |
 //! | A deletion and a restore change no partition's entry and no setting. | `checks` |
 //! | A restored topic has its committed offsets, and no finished job runs again. | `transactions`, `queues` |
+//! | Two topics of one name never have the same leader epoch. | `checks` |
+//! | After a merge, the topic has each record of both topics once. | `merges` |
 //! | A broker with a full disk purges the trash. | `checks` |
 //!
 //! The other checks need their topics to the end, so only one further topic is ever purged.
@@ -14,6 +16,7 @@
 
 mod checks;
 mod defects;
+mod merges;
 mod names;
 mod scenario;
 mod script;

@@ -21,9 +21,15 @@ codes! {
         "", hint: "if only a schema is missing, register it and repeat the merge; otherwise keep \
          the topics apart with --displace NAME";
 
-    /// Kafka's consumers keep their positions by the name of a topic. The merge makes the members
-    /// of groups look their offsets up again, but cannot reach a consumer that assigns its
-    /// partitions itself. The committed offsets of such a consumer are moved like all others.
+    /// Kafka's consumers keep their positions by the name of a topic, and the merge moves their
+    /// committed offsets. A killed member counts until its session ends, and a consumer that is no
+    /// member for 15 seconds after its last commit. The workers of queues may go on.
+    ACTIVE_GROUP = "active-group", Unknown, Refuse,
+        "group {group} has {activity} in the newer topic, and would skip or repeat records",
+        "; stop its consumers, repeat the merge, and then start them again";
+
+    /// A consumer that assigns its partitions itself shows only by its connection. Its committed
+    /// offsets are moved like all others.
     ASSIGNING_CONSUMER = "assigning-consumer", Unknown, Refuse,
         "consumer {client} reads the newer topic without being a member of a group, and would skip \
          or repeat records",

@@ -1,14 +1,15 @@
 //! The steps of a merge.
 //!
-//! 1. Check everything, and change nothing.
-//! 2. Copy and verify the records, while the application uses the newer topic.
+//! 1. Check everything, and change nothing. The consumers of groups must have stopped.
+//! 2. Copy and verify the records, while producers and workers go on, and joins are rejected.
 //! 3. Hold the newer topic, and copy and verify its last records.
-//! 4. Let the readers commit, fence them, and carry their positions over.
+//! 4. Carry the positions of groups and queues over.
 //! 5. Delete the newer topic and restore the deleted topic, in one change.
 //!
 //! Until the last step, the newer topic has all its records and offsets. So a failure only has to
-//! end the hold, and a repetition begins at the first step.
+//! end the hold and the lease, and a repetition begins at the first step.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
@@ -26,10 +27,10 @@ use tokio::time::{Instant, sleep};
 
 use super::copying::{PartitionCopy, RecordCounts};
 use super::pair::{BothLogs, MergeStage, MergedPair, PARALLEL_MAX};
-use super::readers::{POLL, ReaderChange, TopicReader, assigning_consumer, is_at_rest};
+use super::readers::{POLL, ReaderChange, TopicReader, assigning_consumers};
 
-/// The time in which the transaction of a running producer is expected to end.
-const TRANSACTION_WAIT: Duration = Duration::from_secs(3);
+/// The time in which a running transaction, or the connection of a stopped consumer, should end.
+const END_WAIT: Duration = Duration::from_secs(3);
 
 /// The most holds that a merge tries. A hold blocks a transaction that needs a further partition.
 const HOLDS_MAX: u32 = 12;
@@ -38,11 +39,11 @@ const HOLDS_MAX: u32 = 12;
 const PASS_RECORDS_MIN: u64 = 10_000;
 const PASSES_MAX: usize = 5;
 
-/// By default, consumers commit every five seconds.
-const COMMIT_WAIT: Duration = Duration::from_secs(7);
+/// The time that workers get for their locked jobs during the hold.
+const JOB_WAIT: Duration = Duration::from_secs(7);
 
-/// A member learns from its next heartbeat that it is fenced.
-const REJOIN_WAIT: Duration = Duration::from_secs(6);
+/// The brokers end a lease 90 seconds after its last renewal.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(20);
 
 /// The merge of a topic in the trash with the newer topic that has its name.
 pub struct Merge<'a> {
@@ -72,18 +73,13 @@ impl<'a> Merge<'a> {
     pub fn check(&self) -> LocalBoxFuture<'_, Result<Warned<MergedTopic>, Failure>> {
         Box::pin(async move {
             self.refuse_open_transactions().await?;
-            self.refuse_assigning_consumers().await?;
+            let readers = self.stopped_readers(0).await?;
             self.for_partitions(async |partition| self.copy_of(partition).check().await).await?;
-            let mut readers = TopicReader::find_all(&self.pair, 0).await?;
-            let deadline = Instant::now() + TRANSACTION_WAIT;
-            for reader in readers.iter_mut().filter(|reader| reader.state.has_pending_offsets) {
-                reader.await_transactions(deadline).await?;
-            }
             // After the offsets, which would otherwise seem to lie beyond the ends.
             let logs = self.describe().await?;
             let mut changes = Vec::new();
             for reader in &readers {
-                changes.push(reader.plan(&logs, reader.has_members()).await?);
+                changes.push(reader.plan(&logs).await?);
             }
             Ok(self.result(self.counts.checked.get(), &readers, &changes))
         })
@@ -99,7 +95,10 @@ impl<'a> Merge<'a> {
     pub fn run(&self) -> LocalBoxFuture<'_, Result<Warned<MergedTopic>, Failure>> {
         Box::pin(async move {
             self.pair.step(MergeStep::Begin, 0).await?;
-            let result = self.copy_and_finish().await;
+            let result = tokio::select! {
+                result = self.copy_and_finish() => result,
+                never = self.renew_lease() => match never {},
+            };
             if result.is_err() {
                 self.release().await;
             }
@@ -107,17 +106,27 @@ impl<'a> Merge<'a> {
         })
     }
 
-    /// Lets the newer topic take writes again. If this fails, the brokers do so after 90 seconds.
+    /// Allows writes and joins again. If this fails, the brokers do so after 90 seconds.
     pub fn release(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
-            // The release of no hold changes nothing, and returns the current hold.
+            // The release of no hold ends the lease, and returns the current hold.
             if let Ok(hold @ 1..) = self.pair.step(MergeStep::Release, 0).await {
                 _ = self.pair.step(MergeStep::Release, hold).await;
             }
         })
     }
 
+    /// A failure does no harm: at worst a consumer joins, and the merge refuses its last step.
+    async fn renew_lease(&self) -> Infallible {
+        loop {
+            sleep(RENEWAL_INTERVAL).await;
+            _ = self.pair.step(MergeStep::Begin, 0).await;
+        }
+    }
+
     async fn copy_and_finish(&self) -> Result<Warned<MergedTopic>, Failure> {
+        // A consumer may have joined since the check.
+        self.stopped_readers(0).await?;
         let mut verified_ends = vec![Offset::ZERO; self.pair.partitions.len()];
         for _ in 0..PASSES_MAX {
             let before = self.counts.verified.get();
@@ -126,8 +135,6 @@ impl<'a> Merge<'a> {
                 break;
             }
         }
-        // A consumer may have started during a long copy.
-        self.refuse_assigning_consumers().await?;
         let (hold, final_ends) = self.stop_writes().await?;
         let verified_ends = self.catch_up(&verified_ends).await?;
         if let Some(index) =
@@ -145,7 +152,7 @@ impl<'a> Merge<'a> {
     /// Refuses the transactions that are open now, and do not end within a few seconds.
     async fn refuse_open_transactions(&self) -> Result<(), Failure> {
         let before = self.describe().await?;
-        let deadline = Instant::now() + TRANSACTION_WAIT;
+        let deadline = Instant::now() + END_WAIT;
         loop {
             let has_ended = |(logs, before): (&BothLogs, &BothLogs)| {
                 logs.older.last_stable >= before.older.own_end
@@ -163,31 +170,25 @@ impl<'a> Merge<'a> {
         }
     }
 
-    /// Waits briefly, because a member may be joining its group again.
-    async fn refuse_assigning_consumers(&self) -> Result<(), Failure> {
-        let deadline = Instant::now() + REJOIN_WAIT;
+    /// The groups and queues of either topic. Refuses consumers that still run after a few seconds.
+    async fn stopped_readers(&self, hold: u64) -> Result<Vec<TopicReader<'_>>, Failure> {
+        let deadline = Instant::now() + END_WAIT;
         loop {
-            let read = async |partition| self.pair.log(self.pair.newer, partition).readers().await;
-            let connections = self.for_partitions(read).await?;
-            if connections.iter().all(Vec::is_empty) {
-                return Ok(());
+            let readers = TopicReader::find_all(&self.pair, hold).await?;
+            let mut running: Vec<_> = readers.iter().filter_map(TopicReader::obstacle).collect();
+            // Members have connections, too.
+            if running.is_empty() {
+                let read = async |index| self.pair.log(self.pair.newer, index).readers().await;
+                running =
+                    assigning_consumers(self.for_partitions(read).await?.into_iter().flatten());
             }
-            let newer = self.pair.admin.describe_topic_metadata(&self.pair.name).await?;
-            let leaders: Vec<_> = newer.partitions.iter().map(|it| it.leader).collect();
-            let connections: Vec<_> = leaders.iter().copied().zip(connections).collect();
-            let readers = TopicReader::find_all(&self.pair, 0).await?;
-            let mut members = Vec::new();
-            for reader in readers.iter().filter(|reader| reader.has_members()) {
-                members.extend(reader.members(&leaders).await?);
+            if running.is_empty() {
+                return Ok(readers);
             }
-            let counts_only_owners = readers.iter().any(TopicReader::has_offsets_without_members);
-            match assigning_consumer(&connections, &members, counts_only_owners) {
-                None => return Ok(()),
-                Some(finding) if Instant::now() >= deadline => {
-                    return Err(self.pair.refusal([finding]));
-                }
-                Some(_) => sleep(5 * POLL).await,
+            if Instant::now() >= deadline {
+                return Err(self.pair.refusal(running));
             }
+            sleep(5 * POLL).await;
         }
     }
 
@@ -200,7 +201,7 @@ impl<'a> Merge<'a> {
             (self.pair.report)(MergeStage::StoppingWrites);
             let hold = self.pair.step(MergeStep::Hold, 0).await?;
             // A transaction that is not blocked usually ends at once.
-            let deadline = Instant::now() + TRANSACTION_WAIT * attempt / HOLDS_MAX + POLL;
+            let deadline = Instant::now() + END_WAIT * attempt / HOLDS_MAX + POLL;
             let ends = self
                 .for_partitions(async |partition| self.final_end(partition, hold, deadline).await)
                 .await?;
@@ -240,32 +241,16 @@ impl<'a> Merge<'a> {
     }
 
     async fn move_readers(&self, hold: u64) -> Result<Warned<MergedTopic>, Failure> {
-        (self.pair.report)(MergeStage::AwaitingReaders);
-        let logs = self.describe().await?;
-        let mut readers = TopicReader::find_all(&self.pair, hold).await?;
-        let deadline = Instant::now() + COMMIT_WAIT;
-        for reader in &mut readers {
-            reader.wait_until(deadline, |state| is_at_rest(state, &logs)).await?;
-        }
-        (self.pair.report)(MergeStage::FencingMembers);
-        let mut members = Vec::new();
-        for reader in &mut readers {
-            members.push(if reader.has_members() { reader.state.readers } else { 0 });
-            reader.fence_members().await?;
-        }
         (self.pair.report)(MergeStage::MovingOffsets);
-        let fenced_at = Instant::now();
+        let logs = self.describe().await?;
+        let mut readers = self.stopped_readers(hold).await?;
+        let deadline = Instant::now() + JOB_WAIT;
         let mut changes = Vec::new();
-        for (reader, members) in readers.iter_mut().zip(&members) {
-            reader.await_transactions(fenced_at + TRANSACTION_WAIT).await?;
-            let change = reader.plan(&logs, *members > 0).await?;
+        for reader in &mut readers {
+            reader.await_jobs(deadline).await?;
+            let change = reader.plan(&logs).await?;
             reader.store(&change.positions).await?;
             changes.push(change);
-        }
-        // Until it notices, a fenced member would read the restored topic at its former position.
-        for (reader, members) in readers.iter_mut().zip(members).filter(|(_, members)| *members > 0)
-        {
-            reader.wait_until(fenced_at + REJOIN_WAIT, |state| state.readers >= members).await?;
         }
         Ok(self.result(self.counts.verified.get(), &readers, &changes))
     }

@@ -1,5 +1,5 @@
 //! `thalweg trash restore --merge`: appends the records of a newer topic to the deleted topic of
-//! the same name, and gives the name back, while the clients of the newer topic run.
+//! the same name, and gives the name back, while its producers and workers run.
 //!
 //! ```text
 //!     deleted topic:   | its own records | copies: the newer offset 0, 1, 2, ...

@@ -24,8 +24,6 @@ pub enum MergeStage {
     Copying(u64),
     Verifying(u64),
     StoppingWrites,
-    AwaitingReaders,
-    FencingMembers,
     MovingOffsets,
     Finishing,
 }

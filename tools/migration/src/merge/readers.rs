@@ -1,5 +1,6 @@
 //! Carries the positions of groups and queues over from the newer topic to the deleted topic.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -8,7 +9,7 @@ use thalweg_client::MissingShard;
 use thalweg_operations::trash::RepeatingGroup;
 use thalweg_operations::{Failure, values};
 use thalweg_protocol::native::{GroupPosition, MergeGroupRequest, MergeGroupResponse};
-use thalweg_protocol::{BrokerId, Offset, PartitionIndex};
+use thalweg_protocol::{Offset, PartitionIndex};
 use thalweg_queues::{ExportSummary, MergedQueue};
 use thalweg_verdicts::table::merge;
 use thalweg_verdicts::{Finding, Subject};
@@ -27,15 +28,9 @@ pub(super) struct TopicReader<'a> {
     pair: &'a MergedPair<'a>,
     name: String,
     hold: u64,
+    has_members: bool,
     /// The coordinator's last response.
-    pub(super) state: MergeGroupResponse,
-}
-
-/// A member of a group that reads the newer topic.
-pub(super) struct ReadingMember {
-    client_id: String,
-    /// The leaders of the partitions that it owns there.
-    leaders: Vec<BrokerId>,
+    state: MergeGroupResponse,
 }
 
 /// The effect of a merge on one group or queue.
@@ -59,8 +54,9 @@ impl<'a> TopicReader<'a> {
             return Err(pair.refusal([finding]));
         }
         let described = stream::iter(listing.groups).map(|listed| async move {
-            let state = pair.admin.merge_group(request(pair, &listed.group, 0)).await?;
-            Ok::<_, Failure>(Self { pair, name: listed.group, hold, state })
+            let state = pair.admin.merge_group(request(pair, &listed.group, hold)).await?;
+            let has_members = listed.members > 0;
+            Ok::<_, Failure>(Self { pair, name: listed.group, hold, has_members, state })
         });
         let mut readers: Vec<Self> = described.buffered(4 * PARALLEL_MAX).try_collect().await?;
         readers.retain(|Self { state, .. }| {
@@ -70,69 +66,35 @@ impl<'a> TopicReader<'a> {
         Ok(readers)
     }
 
-    /// Whether it has members that a merge fences. The workers of a queue keep no position.
-    pub(super) const fn has_members(&self) -> bool {
-        !self.state.is_queue && self.state.readers > 0
-    }
-
-    /// Whether it has committed in the newer topic, although no member reads that topic. Its
-    /// consumers have stopped, or assign their partitions themselves.
-    pub(super) fn has_offsets_without_members(&self) -> bool {
-        !self.state.is_queue && self.state.readers == 0 && !self.state.newer.is_empty()
-    }
-
-    /// `leaders` has the leader of each partition of the newer topic.
-    pub(super) async fn members(
-        &self,
-        leaders: &[BrokerId],
-    ) -> Result<Vec<ReadingMember>, Failure> {
-        let leader_of = |partition: &PartitionIndex| {
-            leaders.get(usize::try_from(partition.get()).ok()?).copied()
-        };
-        let members = self.pair.admin.describe_group(&self.name).await?.members;
-        let members = members.into_iter().map(|member| {
-            let owned = member.owned.iter().filter(|owned| owned.topic == self.pair.newer);
-            let leaders = owned.flat_map(|owned| &owned.partitions).filter_map(leader_of).collect();
-            ReadingMember { client_id: member.client_name, leaders }
-        });
-        Ok(members.collect())
-    }
-
-    /// Asks the coordinator until the condition holds or the deadline has passed. Returns whether
-    /// the condition holds.
-    pub(super) async fn wait_until(
-        &mut self,
-        deadline: Instant,
-        condition: impl Fn(&MergeGroupResponse) -> bool,
-    ) -> Result<bool, Failure> {
-        loop {
-            self.ask(request(self.pair, &self.name, self.hold)).await?;
-            if condition(&self.state) || Instant::now() >= deadline {
-                return Ok(condition(&self.state));
-            }
-            sleep(POLL).await;
-        }
-    }
-
-    /// Fails unless the transactions with offsets in either topic end in time.
-    pub(super) async fn await_transactions(&mut self, deadline: Instant) -> Result<(), Failure> {
-        if self.wait_until(deadline, |state| !state.has_pending_offsets).await? {
-            return Ok(());
+    /// The reason why its positions cannot be moved now. The workers of a queue keep no position.
+    pub(super) fn obstacle(&self) -> Option<Finding> {
+        if !self.state.is_queue && self.state.readers > 0 {
+            let members = values::count(self.state.readers, "member");
+            let activity = if self.has_members { members.as_str() } else { "recent commits" };
+            let finding = Finding::new(merge::ACTIVE_GROUP, Subject::Group(self.name.clone()));
+            return Some(
+                finding.with("group", values::printable(&self.name)).with("activity", activity),
+            );
         }
         let subject = Subject::Other(format!("the offsets of group {}", self.name));
-        Err(self.pair.refusal([Finding::new(merge::OPEN_TRANSACTION, subject)]))
+        self.state.has_pending_offsets.then(|| Finding::new(merge::OPEN_TRANSACTION, subject))
     }
 
-    pub(super) async fn fence_members(&mut self) -> Result<(), Failure> {
-        let request = request(self.pair, &self.name, self.hold);
-        self.ask(MergeGroupRequest { fences_members: true, ..request }).await
+    /// Gives the workers of a queue time for their locked jobs, which would otherwise run again.
+    pub(super) async fn await_jobs(&mut self, deadline: Instant) -> Result<(), Failure> {
+        while self.state.newer.iter().any(|it| it.locked > 0) && Instant::now() < deadline {
+            sleep(POLL).await;
+            self.ask(request(self.pair, &self.name, self.hold)).await?;
+        }
+        Ok(())
     }
 
     pub(super) async fn store(&mut self, positions: &[GroupPosition]) -> Result<(), Failure> {
         // The entries of one partition may have a megabyte.
         for positions in positions.chunks(if self.state.is_queue { 1 } else { 256 }) {
             let request = request(self.pair, &self.name, self.hold);
-            self.ask(MergeGroupRequest { positions: positions.to_vec(), ..request }).await?;
+            let positions = positions.to_vec();
+            self.ask(MergeGroupRequest { positions, needs_no_members: true, ..request }).await?;
         }
         Ok(())
     }
@@ -142,19 +104,17 @@ impl<'a> TopicReader<'a> {
         Ok(())
     }
 
-    /// Plans the positions in all partitions. A fenced member must find an offset in each of them,
-    /// or it might begin at the end.
-    pub(super) async fn plan(
-        &self,
-        logs: &[BothLogs],
-        had_members: bool,
-    ) -> Result<ReaderChange, Failure> {
+    /// Plans the positions in all partitions. A group that reads the newer topic must find an
+    /// offset in each of them, or it might begin at the end.
+    pub(super) async fn plan(&self, logs: &[BothLogs]) -> Result<ReaderChange, Failure> {
+        let reads_newer =
+            !self.state.is_queue && self.state.newer.iter().any(|it| it.offset >= Offset::ZERO);
         let mut change = ReaderChange::default();
         for (partition, logs) in self.pair.partitions.iter().zip(logs) {
             let older = position_in(&self.state.older, *partition);
             let newer = position_in(&self.state.newer, *partition);
             if older.offset < Offset::ZERO {
-                if newer.offset < Offset::ZERO && !had_members {
+                if newer.offset < Offset::ZERO && !reads_newer {
                     continue;
                 }
                 let records = logs.older.records_end.since(logs.older.log_start).max(0);
@@ -239,10 +199,7 @@ impl<'a> TopicReader<'a> {
         };
         let mut findings = Vec::new();
         if repeated > 0 {
-            // Members go on reading, and also repeat what they have not committed yet.
-            let bound = if self.has_members() { "at least " } else { "" };
-            let repeated = format!("{bound}{}", values::count(repeated, item));
-            findings.push(finding(merge::REPEATS).with("repeated", repeated));
+            findings.push(finding(merge::REPEATS).with("repeated", values::count(repeated, item)));
         }
         if new_partitions > 0 {
             let finding =
@@ -257,21 +214,6 @@ impl<'a> TopicReader<'a> {
         let repeating = RepeatingGroup { group: self.name.clone(), records: repeated };
         ((repeated > 0).then_some(repeating), findings)
     }
-}
-
-/// Whether waiting would spare the reader no repetition: a queue has no locked job, and a group has
-/// committed all records of the partitions in which its offset is carried over.
-pub(super) fn is_at_rest(state: &MergeGroupResponse, logs: &[BothLogs]) -> bool {
-    if state.is_queue {
-        return state.newer.iter().all(|position| position.locked == 0);
-    }
-    let has_committed = |(index, logs): (i32, &BothLogs)| {
-        let partition = PartitionIndex::new(index);
-        let newer = position_in(&state.newer, partition).offset.max(logs.newer.log_start);
-        !logs.has_finished_older(position_in(&state.older, partition).offset)
-            || newer >= logs.newer.records_end
-    };
-    state.readers == 0 || (0..).zip(logs).all(has_committed)
 }
 
 /// The new position, unless the position stays, and the number of repeated records.
@@ -307,32 +249,18 @@ fn request(pair: &MergedPair<'_>, group: &str, hold: u64) -> MergeGroupRequest {
         topic: pair.deleted,
         newer: pair.newer,
         hold,
-        fences_members: false,
+        needs_no_members: false,
         positions: Vec::new(),
     }
 }
 
-/// Names a client that has more connections to one leader than members in groups. `connections`
-/// has each leader with the client ids of its connections.
-///
-/// A member keeps its connection when it loses a partition, so normally every member counts. But
-/// most programs have the same default client id, and an idle member would hide an assigning
-/// consumer. With `counts_only_owners`, a member counts only at the leaders of its partitions.
-pub(super) fn assigning_consumer(
-    connections: &[(BrokerId, Vec<String>)],
-    members: &[ReadingMember],
-    counts_only_owners: bool,
-) -> Option<Finding> {
-    let client = connections.iter().find_map(|(leader, clients)| {
-        let counted =
-            members.iter().filter(|it| !counts_only_owners || it.leaders.contains(leader));
-        clients.iter().find(|client| {
-            let member_count = counted.clone().filter(|it| it.client_id == **client).count();
-            clients.iter().filter(|it| it == client).count() > member_count
-        })
-    })?;
-    let finding = Finding::new(merge::ASSIGNING_CONSUMER, Subject::Everything);
-    Some(finding.with("client", format_args!("{client:?}")))
+/// Names the clients of the connections that read the newer topic.
+pub(super) fn assigning_consumers(client_ids: impl Iterator<Item = String>) -> Vec<Finding> {
+    let finding = |client: String| {
+        let finding = Finding::new(merge::ASSIGNING_CONSUMER, Subject::Everything);
+        finding.with("client", format_args!("{client:?}"))
+    };
+    client_ids.collect::<BTreeSet<_>>().into_iter().map(finding).collect()
 }
 
 fn unlisted(missing: &[MissingShard]) -> Option<Finding> {
@@ -347,34 +275,11 @@ mod tests {
     use super::*;
     use crate::tests::assert_codes;
 
-    fn ids(text: &str) -> Vec<String> {
-        text.split_whitespace().map(str::to_owned).collect()
-    }
-
-    /// Members that own partitions only at this leader.
-    fn members_at(leader: i32, client_ids: &str) -> Vec<ReadingMember> {
-        let member = |client_id| ReadingMember { client_id, leaders: vec![BrokerId::new(leader)] };
-        ids(client_ids).into_iter().map(member).collect()
-    }
-
     #[test]
-    fn connection_without_a_member_refuses_the_merge() {
-        let connections = [(BrokerId::new(1), ids("a b")), (BrokerId::new(2), ids("a a"))];
-        assert_codes(assigning_consumer(&connections, &members_at(1, "a a b c"), false), &[]);
-        for members in ["a b", "a a", ""] {
-            let finding = assigning_consumer(&connections, &members_at(1, members), false);
-            assert_codes(finding, &[merge::ASSIGNING_CONSUMER]);
-        }
-    }
-
-    #[test]
-    fn member_at_another_leader_hides_no_assigning_consumer() {
-        let connections = [(BrokerId::new(1), ids("a a"))];
-        let mut members = members_at(1, "a");
-        members.extend(members_at(2, "a"));
-        let finding = assigning_consumer(&connections, &members, true);
-        assert_codes(finding, &[merge::ASSIGNING_CONSUMER]);
-        assert_codes(assigning_consumer(&connections, &members_at(1, "a a"), true), &[]);
+    fn each_connected_client_is_named_once() {
+        let findings = assigning_consumers(["a", "a"].map(str::to_owned).into_iter());
+        assert_eq!(findings.len(), 1);
+        assert_codes(findings, &[merge::ASSIGNING_CONSUMER]);
     }
 
     #[test]

@@ -7,7 +7,8 @@ mod records;
 use std::time::Duration;
 
 use thalweg_client::{
-    Acknowledgement, Admin, Client, CommitOffset, Delivery, NewQueue, Offset, Record, Verdict,
+    Acknowledgement, Admin, Client, CommitOffset, Delivery, NewQueue, Offset, Record, StartAt,
+    Verdict,
 };
 use thalweg_operations::trash::{self, MergedTopic, TrashEntry};
 use thalweg_operations::{Failure, Warned};
@@ -87,6 +88,17 @@ impl Accident {
     async fn commit(&self, group: &str, offset: i64) {
         let offset = CommitOffset::new(TOPIC, 0, Offset::new(offset));
         within(self.admin.commit_group_offsets(group, [offset])).await.unwrap();
+    }
+
+    /// Reads these values as a member of the group, commits them, and leaves.
+    async fn consume(&self, group: &str, expected: &str) {
+        let member = self.fixture.client().consumer().group(group).subscribe([TOPIC]);
+        let mut member = within(member.start_at(StartAt::Earliest).build()).await.unwrap();
+        for expected in expected.split(' ') {
+            assert_eq!(values(&[within(member.next()).await.unwrap().unwrap()]), [expected]);
+        }
+        within(member.commit()).await.unwrap();
+        within(member.close()).await.unwrap();
     }
 
     async fn committed(&self, group: &str) -> i64 {

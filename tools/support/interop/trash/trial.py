@@ -208,8 +208,8 @@ class Application:
         if first.returncode != 0:
             if not options or "stop" not in first.stderr.lower():
                 raise TrialError(f"the restore has failed: {first.stderr}")
-            # A merge moves the members of groups.
-            roles = ["assigned"] if "--merge" in options else CONSUMERS
+            # The workers of a queue go on during a merge.
+            roles = [role for role in CONSUMERS if role != "share" or "--merge" not in options]
             self.say(f"the restore waits for the stop of {', '.join(roles)}")
             self.stop_consumers(roles)
             # A broker may notice the end of a connection a moment later.

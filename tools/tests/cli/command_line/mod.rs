@@ -21,6 +21,7 @@ mod input;
 pub mod json_output;
 mod key_index;
 mod logs;
+mod merge;
 pub mod moves;
 mod packaging;
 mod pipes;

@@ -521,6 +521,23 @@ fn merge_finishes_only_in_its_last_hold() {
 }
 
 #[test]
+fn lease_of_a_merge_ends_unless_it_is_renewed() {
+    let (mut cluster, topics @ [deleted, newer]) = ControllerCluster::with_namesake(0, &[]);
+    let mut begin = || {
+        cluster.merge(topics, MergeChange::Begin).unwrap();
+        cluster.image.topic(deleted).unwrap().merge().unwrap().lease.unwrap()
+    };
+    let [replaced, lease] = [begin(), begin()];
+    let hold = cluster.hold(topics);
+    for hold in [replaced, hold] {
+        cluster.merge(topics, MergeChange::Release { hold }).unwrap();
+        assert!(cluster.image.topics_in_merge().eq([newer]));
+    }
+    cluster.merge(topics, MergeChange::Release { hold: lease }).unwrap();
+    assert_eq!(cluster.image.topics_in_merge().count(), 0);
+}
+
+#[test]
 fn merge_refuses_older_protected_and_mirrored_namesakes() {
     let protected = [
         ("deletion.protection", "true"),

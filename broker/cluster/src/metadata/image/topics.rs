@@ -124,6 +124,11 @@ impl Topics {
         self.trash.by_name.get(name).into_iter().flatten().filter_map(|(_, id)| self.get(*id))
     }
 
+    /// The topics in the trash whose merge has begun.
+    pub(super) fn merging(&self) -> impl Iterator<Item = &Arc<Topic>> {
+        self.trash.merges.iter().filter_map(|((_, deleted), ())| self.get(*deleted))
+    }
+
     /// The topic in the trash that is being merged with this newer topic.
     pub(crate) fn merging_with(&self, newer: TopicId) -> Option<&Arc<Topic>> {
         let mut merges = self.trash.merges.iter();

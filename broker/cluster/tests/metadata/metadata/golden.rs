@@ -8,7 +8,8 @@
 //! those of [`quorum_kinds`] follow, with metadata version 3. In `tests/golden/metadata/4` those of
 //! [`operations_kinds`] follow, and the snapshot includes all entries. `tests/golden/metadata/5`
 //! adds those of [`defaults_kinds`] in the same way, `6` those of [`witnesses_kinds`], `7`
-//! those of [`maintenance_kinds`], and `8` those of [`sharing_kinds`].
+//! those of [`maintenance_kinds`], `8` those of [`sharing_kinds`], and `9` those of
+//! [`safe_defaults_kinds`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -24,7 +25,7 @@ use thalweg_storage::fs::OsFileSystem;
 
 use super::sample::{
     BROKER, defaults_kinds, directory, every_kind, later_kinds, maintenance_kinds, open_at,
-    operations_kinds, propose, quorum_kinds, sharing_kinds, witnesses_kinds,
+    operations_kinds, propose, quorum_kinds, safe_defaults_kinds, sharing_kinds, witnesses_kinds,
 };
 
 const ENTRIES_BEFORE_SNAPSHOT: usize = 7;
@@ -160,7 +161,9 @@ fn versions_from_4_on_open_and_are_written() {
     let version_6 = [version_5.clone(), witnesses_kinds()].concat();
     let version_7 = [version_6.clone(), maintenance_kinds()].concat();
     let version_8 = [version_7.clone(), sharing_kinds()].concat();
-    for (version, entries) in (4..).zip([version_4, version_5, version_6, version_7, version_8]) {
+    let version_9 = [version_8.clone(), safe_defaults_kinds()].concat();
+    let versions = [version_4, version_5, version_6, version_7, version_8, version_9];
+    for (version, entries) in (4..).zip(versions) {
         let temp = tempfile::tempdir().unwrap();
         write(temp.path(), &entries, false);
         check_golden(temp.path(), &format!("{version}/log"), &entries);

@@ -422,8 +422,8 @@ pub(crate) fn maintenance_kinds() -> Vec<Vec<MetadataRecord>> {
 pub(crate) fn sharing_kinds() -> Vec<Vec<MetadataRecord>> {
     let name = |text: &str| TopicName::new(text).unwrap();
     let topic = topic_id(0xb1);
-    let merge =
-        TopicMerge { newer: topic_id(0xb2), first_epoch: LeaderEpoch::new(27), hold: Some(28) };
+    let first_epoch = LeaderEpoch::new(27);
+    let merge = TopicMerge { newer: topic_id(0xb2), first_epoch, hold: Some(28), lease: None };
     let deleted = TimestampMs::new(25);
     let merging = TopicRenamed {
         topic,
@@ -454,6 +454,21 @@ pub(crate) fn sharing_kinds() -> Vec<Vec<MetadataRecord>> {
         former_password_kinds(),
         vec![space_stops().into()],
     ]
+}
+
+/// Entries to follow [`sharing_kinds`], with the records that version 9 adds or changes.
+pub(crate) fn safe_defaults_kinds() -> Vec<Vec<MetadataRecord>> {
+    let name = |text: &str| TopicName::new(text).unwrap();
+    let topic = topic_id(0xb3);
+    let first_epoch = LeaderEpoch::new(29);
+    let merge = TopicMerge { newer: topic_id(0xb4), first_epoch, hold: None, lease: Some(30) };
+    let deleted = TimestampMs::new(31);
+    let merging = TopicRenamed {
+        topic,
+        name: name(&format!("__trash.lost.{topic}")),
+        trashed: Some(Trashed { name: name("lost"), deleted, expiry: None, merge: Some(merge) }),
+    };
+    vec![vec![MetadataVersionRaised { version: 9 }.into()], vec![merging.into()]]
 }
 
 fn space_stops() -> SpaceStopsChanged {

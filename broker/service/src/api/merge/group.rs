@@ -20,13 +20,13 @@ impl Call for MergeGroupRequest {
     }
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
-        let Self { group, topic, newer, hold, fences_members, positions } = self;
+        let Self { group, topic, newer, hold, needs_no_members, positions } = self;
         let settings = GroupSettings::of(services.metadata.image().group_configs().of(&group));
         let orders_by_key = settings.orders_by_key;
         Started::pending(async move {
             let import_all = || positions.into_iter().map(import).collect::<Result<_, Failure>>();
             let positions = run_blocking(import_all).await?;
-            let merge = MergeGroup { group, topic, newer, hold, fences_members, positions };
+            let merge = MergeGroup { group, topic, newer, hold, needs_no_members, positions };
             match services.groups.ask(Request::MergeGroup(merge), context.timeout).await {
                 Ok(ShardResponse::InMerge(group)) => {
                     run_blocking(move || respond(group, orders_by_key)).await

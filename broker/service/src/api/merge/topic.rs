@@ -47,7 +47,10 @@ async fn take_step(
         AuditedChanges::begin(context, validate_only, [Intent::on_cluster(detail.clone())]);
     let request = ChangeMerge { topic, newer, change, validate_only };
     audited.check(services.metadata.execute(request, context.timeout).await)?;
-    let mark_in = |image: &Image| image.topic(topic).map(|topic| topic.merge());
+    // The renewal of a lease is no change.
+    let mark_in = |image: &Image| {
+        image.topic(topic).map(|topic| topic.merge().map(|it| (it.hold, it.lease.is_some())))
+    };
     let has_changed = !validate_only && mark_in(&services.metadata.image()) != mark_in(&image);
     audited.conclude([AuditedEffect::stored_if(has_changed)]);
     if has_changed {

@@ -12,13 +12,11 @@ use tokio::time::{Duration, timeout};
 use super::{Accident, Merge, TOPIC};
 use crate::merge::MergeStage;
 
-const STAGES: [MergeStage; 8] = [
+const STAGES: [MergeStage; 6] = [
     MergeStage::Checking(0),
     MergeStage::Copying(0),
     MergeStage::Verifying(0),
     MergeStage::StoppingWrites,
-    MergeStage::AwaitingReaders,
-    MergeStage::FencingMembers,
     MergeStage::MovingOffsets,
     MergeStage::Finishing,
 ];
@@ -30,11 +28,11 @@ impl Accident {
         let mut accident = Self::start(1, &[]).await;
         accident.create_queue("key").await;
         accident.send("a1 a2").await;
-        accident.commit("billing", 2).await;
+        accident.consume("billing", "a1 a2").await;
         accident.work("a1", &[]).await;
         accident.replace_topic().await;
         accident.send("a3 a4").await;
-        accident.commit("billing", 1).await;
+        accident.consume("billing", "a3").await;
         accident.work("a3", &[]).await;
         accident
     }
@@ -99,7 +97,7 @@ async fn application_goes_on_between_two_attempts() {
         let hold = accident.step(MergeStep::Hold, 0).await.unwrap();
         accident.step(MergeStep::Release, hold).await.unwrap();
         accident.send("a5").await;
-        accident.commit("billing", 2).await;
+        accident.consume("billing", "a4").await;
         accident.work("a4", &[]).await;
         accident.merge().await;
         assert_eq!(accident.committed("billing").await, 4, "{stage:?}");

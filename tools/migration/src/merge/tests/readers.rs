@@ -1,14 +1,11 @@
 //! Groups and queues across a merge.
 
-use std::cell::Cell;
-
 use thalweg_client::{Acknowledgement, StartAt, Verdict};
-use thalweg_harness::until;
-use thalweg_test::internal::one_broker::{numbered, publish, values, within};
+use thalweg_test::internal::one_broker::{numbered, publish, within};
 use thalweg_verdicts::table::merge;
 use tokio::time::Duration;
 
-use super::{Accident, QUEUE, TOPIC, assert_says, repeats};
+use super::{Accident, Merge, QUEUE, TOPIC, assert_says, repeats};
 
 #[tokio::test]
 async fn groups_continue_or_repeat_as_announced() {
@@ -35,32 +32,37 @@ async fn groups_continue_or_repeat_as_announced() {
 /// The member has a position in the newer topic that lies beyond its offset in the deleted topic.
 #[tokio::test]
 #[ignore = "slow: takes seconds"]
-async fn running_member_skips_no_older_record() {
+async fn member_that_joins_after_the_check_is_refused() {
     let mut accident = Accident::start(1, &[]).await;
-    accident.send("a1 a2 a3 a4").await;
+    accident.send("a1 a2 a3").await;
     accident.commit("billing", 1).await;
     accident.replace_topic().await;
-    accident.send("b1 b2 b3").await;
+    accident.send("b1 b2").await;
+    let entry = accident.entry().await;
+    let merge = Merge::new(&accident.admin, &entry, &drop).await.unwrap();
+    merge.check().await.unwrap();
     let member = accident.fixture.client().consumer().group("billing").subscribe([TOPIC]);
     let mut member = within(member.start_at(StartAt::Earliest).build()).await.unwrap();
-    let count = Cell::new(0);
-    let consume = async {
-        let mut records = Vec::new();
-        while records.len() < 9 {
-            records.extend(within(member.next()).await.unwrap());
-            // A commit fails once the member is fenced.
-            _ = member.commit().await;
-            count.set(records.len());
-        }
-        values(&records).join(" ")
-    };
-    let merge = async {
-        until("the member has read the newer topic", || count.get() == 3).await;
-        accident.merge().await
-    };
-    let (consumed, [announced, _]) = tokio::join!(consume, merge);
-    assert_eq!(repeats(&announced), ["billing 3"]);
-    assert_eq!(consumed, "b1 b2 b3 a2 a3 a4 b1 b2 b3");
+    within(member.next()).await.unwrap();
+    assert_says(&merge.run().await.unwrap_err().into_text(), merge::ACTIVE_GROUP);
+    drop(merge);
+    within(member.close()).await.unwrap();
+
+    // The refusal has ended the lease.
+    accident.consume("audit", "b1").await;
+    accident.merge().await;
+    accident.consume("billing", "a2 a3 b1 b2").await;
+}
+
+#[tokio::test]
+async fn group_of_the_newer_topic_gets_an_offset_in_each_partition() {
+    let mut accident = Accident::start(2, &[]).await;
+    accident.replace_topic().await;
+    accident.send("b1").await;
+    accident.commit("billing", 1).await;
+    accident.merge().await;
+    let offsets = within(accident.admin.group_offsets("billing")).await.unwrap();
+    assert_eq!(offsets.iter().map(|it| it.offset.get()).collect::<Vec<_>>(), [1, 0]);
 }
 
 #[tokio::test]
