@@ -18,8 +18,8 @@ enumeration! {
     pub enum MergeStep as u8 {
         /// Only tells whether the merge can begin.
         1 => Check,
-        /// Lets the deleted topic accept copies, and removes its expiry. From metadata version 9 on,
-        /// it also rejects the joins of the newer topic's consumers for 90 seconds; repeat it.
+        /// Lets the deleted topic accept copies, and removes its expiry. From metadata version 9
+        /// on, it also rejects the joins of the newer topic's consumers for 90 seconds; repeat it.
         2 => Begin,
         /// Begins a hold: the newer topic takes no new writes, delivers no jobs, and gives no
         /// committed offsets to consumers, whose joins are rejected. A hold ends after 90 seconds.
