@@ -261,11 +261,11 @@ kafka-suite: ## librdkafka's own tests against brokers of ours; needs a C++ comp
 franz-go: ## franz-go's own tests of transactions and share groups against three brokers of ours; needs Go
 	@tools/support/interop/suite/franz-go.sh
 
-migrate: ## thalweg migrate moves topics, groups and Kafka Streams from Kafka 2.8, 3.9 and 4.3, under faults, and back; needs what kafka-clients needs
+migrate: ## thalweg migrate moves topics, groups and Kafka Streams from Kafka 2.8, 3.9 and 4.4, under faults, and back; needs what kafka-clients needs
 	@$(BUILD)
 	@NO_BUILD=1 tools/support/interop/migrate.sh
 
-mirror-maker: ## MirrorMaker 2 moves topics with unusual settings from Kafka 3.9 and 4.3 to a broker of ours; needs Java and Maven
+mirror-maker: ## MirrorMaker 2 moves topics with unusual settings from Kafka 3.9 and 4.4 to a broker of ours; needs Java and Maven
 	@tools/support/interop/mirror-maker.sh
 
 connect: ## the manual's page on Connect, with a real PostgreSQL and Debezium; needs Java, Maven and PostgreSQL

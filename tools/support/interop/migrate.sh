@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Moves topics, groups and Kafka Streams from Kafka 2.8, 3.9 and 4.3 to a broker of ours, by the commands of docs/migrate/from-kafka.md.
+# Moves topics, groups and Kafka Streams from Kafka 2.8, 3.9 and 4.4 to a broker of ours, by the commands of docs/migrate/from-kafka.md.
 #
 #   tools/support/interop/migrate.sh                          each release; other clients read after the last release
 #   RELEASES=3.9.2 tools/support/interop/migrate.sh           only these releases; SECURED names the release with SASL and TLS

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Has MirrorMaker 2 move topics and groups from Kafka 3.9 and 4.3 to a broker of ours: first by the commands of
+# Has MirrorMaker 2 move topics and groups from Kafka 3.9 and 4.4 to a broker of ours: first by the commands of
 # docs/migrate/mirror-maker.md, then with unusual settings of topics.
 #
 #   tools/support/interop/mirror-maker.sh                 each release of Kafka with its own MirrorMaker

@@ -34,7 +34,7 @@ start_thalweg 1
 address=$thalweg_address
 
 topics() { kafka org.apache.kafka.tools.TopicCommand --bootstrap-server "$address" "$@"; }
-configs() { kafka kafka.admin.ConfigCommand --bootstrap-server "$address" "$@"; }
+configs() { kafka org.apache.kafka.tools.ConfigCommand --bootstrap-server "$address" "$@"; }
 groups() { kafka org.apache.kafka.tools.consumer.group.ConsumerGroupCommand --bootstrap-server "$address" "$@"; }
 produce() { printf '%s\n' "${@:2}" | kafka org.apache.kafka.tools.ConsoleProducer --bootstrap-server "$address" --topic "$1"; }
 # consume <topic> <records> <options>
