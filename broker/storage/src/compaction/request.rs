@@ -22,7 +22,8 @@ pub struct CompactionRequest {
     pub uncertainty_ms: i64,
     /// The memory limit for the map of keys, in bytes.
     pub memory_bytes_max: usize,
-    /// The run was requested by a user: compact everything possible, even if no run is due.
+    /// A user or a lack of space demands the run: compact everything possible, even if no run is
+    /// due.
     pub is_asked: bool,
 }
 

@@ -238,7 +238,11 @@ impl Run<'_> {
             return Err(CompactionError::Interrupted);
         }
         let shared = &self.reader.shared;
-        shared.dir.before_write_with(self.options.priority)?;
+        if self.may_use_full_disk(group) {
+            shared.dir.before_delete()?;
+        } else {
+            shared.dir.before_write_with(self.options.priority)?;
+        }
         let chain = FileChain::new(&shared.partition_dir, first.base_offset(), next);
         let path = chain.cleaned();
         let output = CompactedFile::create(first, &path, self.options.index_interval_bytes);
@@ -272,6 +276,14 @@ impl Run<'_> {
         self.totals.before_bytes += self.totals.read_bytes - read_before;
         self.totals.after_bytes += bytes;
         Ok(())
+    }
+
+    /// Only compaction can free a disk that a compacted log has filled. Its new file takes at most
+    /// half of the space that is kept free for groups and checkpoints.
+    fn may_use_full_disk(&self, group: &[&Arc<Segment>]) -> bool {
+        let bytes: u64 = group.iter().map(|segment| segment.visible()).sum();
+        let space = self.reader.shared.dir.last_space();
+        self.request.is_asked && space.is_some_and(|space| bytes <= space.free / 2)
     }
 
     /// Replaces the segments. Checks the settings under the writer's lock, under which they change.

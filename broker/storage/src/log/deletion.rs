@@ -289,6 +289,12 @@ impl Log {
         start.min(high_watermark).max(self.local_start())
     }
 
+    /// False if exact retention cannot free more than `bytes`. Never uses the disk.
+    pub fn may_free_more_than(&self, bytes: u64, now: Option<TimestampMs>) -> bool {
+        self.shared.segments.load().get(0).is_some_and(|oldest| oldest.visible() > bytes)
+            || self.expired_end(now, self.log_end()).is_some()
+    }
+
     /// Whether another replica may have deleted the records below `end` by this log's retention.
     /// Its clock and its indexes differ a little, so a tenth of each limit is a margin. May block
     /// on the disk.

@@ -104,6 +104,11 @@ impl LogReader {
         self.segments().bytes()
     }
 
+    /// The size of the batches in the active segment.
+    pub fn active_bytes(&self) -> u64 {
+        self.segments().active().map_or(0, |active| active.visible())
+    }
+
     /// The log's *footprint*: the blocks of its segments, including those that are preallocated,
     /// and an estimate for its folder and small files. Thousands of empty logs can fill a disk. The
     /// larger part of the indexes is not counted.

@@ -212,6 +212,11 @@ impl LogReader {
         self.shared.times.by_offset.locked().covering(offsets)
     }
 
+    /// When the last record was appended, even if it is deleted; `None` if the log never had one.
+    pub fn last_append_time(&self) -> Option<TimestampMs> {
+        self.shared.times.by_offset.locked().entries().last().map(|entry| entry.time)
+    }
+
     /// The times for the directory's checkpoint. Leaves out the records that a crash or an election
     /// may replace.
     pub fn lasting_append_times(&self, high_watermark: Offset) -> Vec<AppendTime> {

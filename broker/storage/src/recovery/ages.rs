@@ -35,7 +35,7 @@ pub(super) fn restore_ages(shared: &LogShared, checkpointed: &CheckpointedState,
         }
     }
     *shared.times.by_offset.locked() =
-        AppendTimes::restored(shared.times.periods, &stored, &of_segments);
+        AppendTimes::restored(shared.times.periods, &stored, &of_segments, log_end);
 }
 
 fn note_last_appends(

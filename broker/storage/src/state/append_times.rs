@@ -53,6 +53,7 @@ impl AppendTimes {
         periods: Periods,
         stored: &[AppendTime],
         segments: &[AppendTime],
+        log_end: Offset,
     ) -> Self {
         let mut times = Self::new(periods);
         if let Some(first) = stored.first() {
@@ -63,7 +64,7 @@ impl AppendTimes {
         for entry in stored.iter().chain(segments) {
             times.record(entry.end, entry.time);
         }
-        times.truncate(segments.last().map_or(Offset::ZERO, |last| last.end));
+        times.truncate(log_end);
         times
     }
 
@@ -85,9 +86,11 @@ impl AppendTimes {
         }
     }
 
-    /// Drops the entries of the records below `first`, and joins entries as their age allows.
+    /// Drops the entries of the records below `first`, and joins entries as their age allows. The
+    /// newest entry stays, so that a log without records still knows when it was written.
     pub(crate) fn thin(&mut self, first: Offset, now: TimestampMs) {
-        self.entries.retain(|entry| entry.end > first);
+        let newest = self.entries.last().copied();
+        self.entries.retain(|entry| entry.end > first || Some(*entry) == newest);
         let shortest = self.periods;
         self.entries.dedup_by(|later, earlier| {
             let periods = shortest.for_age(now.since(later.time));
@@ -151,7 +154,8 @@ mod tests {
     }
 
     fn restored(stored: &[(i64, i64)], segments: &[(i64, i64)]) -> AppendTimes {
-        AppendTimes::restored(periods(), &entries(stored), &entries(segments))
+        let log_end = Offset::new(segments.last().unwrap().0);
+        AppendTimes::restored(periods(), &entries(stored), &entries(segments), log_end)
     }
 
     #[test]
