@@ -133,10 +133,11 @@ impl Response {
         }
     }
 
-    /// The first failure. Only closing the connection can report it for a request without a
-    /// response.
+    /// The first failure, for a request without a response. A lack of space comes last, because
+    /// only the other failures close the connection.
     fn failure(self) -> Result<(), Failure> {
-        self.items.into_iter().try_for_each(|(_, outcome)| outcome.map(drop))
+        let failures = self.items.into_iter().filter_map(|(_, outcome)| outcome.err());
+        failures.min_by_key(|failure| failure.code == ErrorCode::StorageFull).map_or(Ok(()), Err)
     }
 }
 

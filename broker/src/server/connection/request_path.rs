@@ -207,7 +207,11 @@ impl Connection {
                 log_limits(code.as_slice(), &self.peer, &self.log_limiter, &*self.clock);
                 let now = self.end_handling(&request);
                 request.timer.end(now);
-                result.map_err(|failure| Closed::Unanswerable(failure.message))?;
+                // A closed connection sends the client to another leader, which a stopped topic
+                // does not have. It would also drop the client's requests for other topics.
+                if code != Some(ErrorCode::StorageFull) {
+                    result.map_err(|failure| Closed::Unanswerable(failure.message))?;
+                }
             }
         }
         Ok(())
