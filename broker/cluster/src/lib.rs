@@ -134,7 +134,7 @@ pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;
 pub use metadata::request_id::{AnsweredRequest, RequestId};
 pub use metadata::sickness::Sickness;
-pub use metadata::space_stop::{SpaceStop, StopCause};
+pub use metadata::space_stop::{SpaceStop, StopCause, StopTopics};
 pub use metadata::tiering::{
     CatalogName, KnownCatalog, Ownership, StoreClaim, StoreProblem, Tiering,
 };
@@ -157,7 +157,9 @@ pub use raft::{
 pub use registering::{Registering, RegisteringStep};
 pub use replies::Replies;
 pub use request::{ControllerRequest, ControllerResponse, Random};
-pub use space::{DiskSharing, LimitRoom, LimitUse, MeasuredDisk, StopsInForce, TopicAllowance};
+pub use space::{
+    DiskSharing, LimitRoom, LimitUse, MeasuredDisk, StopInForce, StopsInForce, TopicAllowance,
+};
 pub use submission::{Submission, Submitted};
 pub use unfencing::Unfencing;
 pub use usage::{BrokerFullness, BrokerUsage, DiskUsage, UsageReports};

@@ -101,12 +101,14 @@ kinds! {
         "/readyz on the broker's HTTP port gives all reasons";
     /// Topics grow so fast that a disk will be full within four hours.
     DiskFillsSoon = "disk-fills-soon", Warning, ["ThalwegDiskFillsSoon"],
-        "`thalweg cluster disks` shows the topics by size and growth; limit them with \
-         `thalweg topic alter TOPIC --config retention.bytes=SIZE_OF_EACH_PARTITION`, or add space";
+        "`thalweg cluster disks` shows the topics by size and growth; add space, lower \
+         `local.retention.bytes` of tiered topics, or delete the oldest records of others with \
+         `thalweg topic alter TOPIC --config retention.bytes=SIZE_OF_EACH_PARTITION`";
     /// The records of a single broker take more than 85 % of the space that they can use on a disk.
     DiskLow = "disk-low", Warning, ["ThalwegDiskLow"],
-        "`thalweg cluster disks` shows the topics by size and growth; limit them with \
-         `thalweg topic alter TOPIC --config retention.bytes=SIZE_OF_EACH_PARTITION`, or add space";
+        "`thalweg cluster disks` shows the topics by size and growth; add space, lower \
+         `local.retention.bytes` of tiered topics, or delete the oldest records of others with \
+         `thalweg topic alter TOPIC --config retention.bytes=SIZE_OF_EACH_PARTITION`";
     /// A broker has started without a disk that has replicas. Its empty folders get no replicas,
     /// because such a folder may be the place where that disk is not mounted.
     FolderUnconfirmed = "folder-unconfirmed", Warning, [],
@@ -176,10 +178,11 @@ kinds! {
     // topics
     /// Topics take no records, because they flood a disk or have reached a limit of bytes.
     TopicStopped = "topic-stopped", Problem, ["ThalwegTopicStopped"],
-        "lower the retention of these topics, delete records, or add space; they resume by themselves";
+        "raise the limit, or add space; the entry names what else frees the space of its largest topic";
     /// Topics have 90 % of the bytes that a limit allows them on a disk.
     SpaceLimitNear = "space-limit-near", Warning, ["ThalwegSpaceLimitNear"],
-        "lower the retention of these topics, delete records, or raise the limit with `thalweg cluster set`";
+        "raise the limit with `thalweg cluster set`, lower `local.retention.bytes` of tiered topics, \
+         or delete the oldest records of others with a lower retention";
     /// For a minute or longer, producers have sent batches that are too large or invalid for their
     /// topics.
     WritesRefused = "writes-refused", Warning, ["ThalwegWritesRefused"],

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use thalweg_client::{Admin, Client, NewTopic, Producer, Record};
+use thalweg_client::{Acks, Admin, Client, NewTopic, Producer, Record};
 use thalweg_harness::{Broker, thalweg, until, until_async};
 use thalweg_launcher::process::{self, ANY_PORT};
 use thalweg_shutdown::MountedImage;
@@ -20,7 +20,7 @@ const SETTINGS: [&str; 3] = [
     "storage.retention_check_interval_ms=100ms",
 ];
 
-fn client_of(broker: &Broker) -> Client {
+pub(super) fn client_of(broker: &Broker) -> Client {
     Client::builder().bootstrap(&broker.address).build().unwrap()
 }
 
@@ -40,7 +40,7 @@ pub(super) async fn publish(producer: &Producer, topic: &str, bytes: usize) -> R
     receipt.await.map(drop).map_err(|error| format!("{error:?}"))
 }
 
-async fn stop_of(admin: &Admin, topic: &str) -> Option<String> {
+pub(super) async fn stop_of(admin: &Admin, topic: &str) -> Option<String> {
     admin.topic_limits(topic).await.unwrap().stop
 }
 
@@ -115,7 +115,7 @@ async fn flood_on_a_single_broker_stops_no_other_topic() {
     let client = client_of(&broker);
     let producer = intolerant(&client).await;
     let refusal = publish(&producer, "flood", 10).await.unwrap_err();
-    assert!(refusal.contains("lower its retention, delete records, or add space"), "{refusal}");
+    assert!(refusal.contains("add space; as a last resort, delete"), "{refusal}");
     publish_beside(&producer).await;
 
     broker.run(&["topic", "delete-records", "flood", "--before=end", "--yes"]).good();
@@ -137,6 +137,7 @@ async fn flood_on_three_brokers_stops_no_other_topic() {
     let check = cluster.run(&["cluster", "check"]);
     let said = format!("{}{}", check.stdout, check.stderr);
     assert!(check.code == 1 && said.contains("flood takes no records: it has taken"), "{said}");
+    assert!(said.contains("the stop protects small, steady"), "{said}");
     for command in [
         "client list --topic flood",
         "topic alter flood --config retention.bytes=SIZE_OF_EACH_PARTITION",
@@ -209,4 +210,65 @@ async fn deleting_a_part_of_a_segment_ends_a_stop() {
     until_async("it resumes", async || publish(&producer, "logs", 10).await).await;
     let keys = broker.run(&["consume", "logs", "--format", "%k"]).good().stdout;
     assert!(keys.starts_with("20\n21\n22\n23\n"), "{keys}");
+}
+
+/// The neighbour's retention deletes its record at once, so only the time of the write remains.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
+async fn flood_is_stopped_only_for_topics_of_the_last_week() {
+    let image = MountedImage::with_bytes(DISK_BYTES).unwrap();
+    let machine = tempfile::tempdir().unwrap();
+    let start = || {
+        let mut command = thalweg();
+        let data = image.mount_point().join("data");
+        process::serve(&mut command, &data, ANY_PORT, ANY_PORT, &SETTINGS);
+        Broker::spawn(command.env("STAGED_MACHINE", machine.path()), &image.beside("broker"))
+    };
+    let mut broker = start();
+    broker.run(&["topic", "create", "empty", "flood", "--config", "retention.ms=-1"]).good();
+    broker.run(&["topic", "create", "brief", "--config", "retention.ms=100ms"]).good();
+    broker.run_with(&["produce", "brief"], b"gone\n").good();
+    until("it is deleted", || broker.run(&["consume", "brief"]).good().stdout.is_empty()).await;
+    let client = client_of(&broker);
+    let producer = intolerant(&client).await;
+    while stop_of(&client.admin(), "flood").await.is_none() {
+        drop(publish(&producer, "flood", RECORD_BYTES).await);
+    }
+
+    for is_restarted in [false, true] {
+        if is_restarted {
+            broker.kill();
+            broker = start();
+        }
+        // The first measurement after a start has then renewed the stop.
+        broker.metrics_until("the stop counts", |now| now.sum("thalweg_space_stops", "") > 0.5);
+        let check = broker.run(&["cluster", "check", "--output=json"]).stdout;
+        assert!(check.contains("; the stop protects brief\""), "{check}");
+    }
+    let skipped = std::fs::File::create(machine.path().join("skipped-seconds")).unwrap();
+    skipped.set_len(8 * 24 * 60 * 60).unwrap();
+    let producer = intolerant(&client_of(&broker)).await;
+    until_async("it resumes", async || publish(&producer, "flood", 10).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
+async fn stop_drops_no_unacknowledged_write_of_another_topic() {
+    const COUNT: i64 = 500;
+    let folder = tempfile::tempdir().unwrap();
+    let broker = Broker::start(&folder.path().join("data"));
+    let client = client_of(&broker);
+    broker.run(&["topic", "create", "clicks", "visits", "--partitions", "1"]).good();
+    publish(&intolerant(&client).await, "clicks", 1_000).await.unwrap();
+    broker.run(&["cluster", "set", "space_limit.clicks=10"]).good();
+    until_async("it is stopped", async || stop_of(&client.admin(), "clicks").await).await;
+
+    let producer = client.producer().acks(Acks::None).linger(Duration::ZERO).build().await.unwrap();
+    for _ in 0..COUNT {
+        for topic in ["clicks", "visits"] {
+            publish(&producer, topic, 10).await.unwrap();
+        }
+    }
+    until("all visits are stored", || broker.records("visits") == COUNT).await;
+    assert_eq!(broker.records("clicks"), 1);
 }

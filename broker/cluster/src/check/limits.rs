@@ -4,20 +4,19 @@ use std::collections::BTreeMap;
 
 use thalweg_config::{RuleDemand, TopicRule};
 use thalweg_problems::{Problem, ProblemKind};
-use thalweg_protocol::BrokerId;
+use thalweg_protocol::text::shell_word;
 
 use crate::controller::breaches;
 use crate::metadata::image::{Image, Topic};
-use crate::metadata::space_stop::{SpaceStop, StopCause};
-use crate::space::StopsInForce;
+use crate::metadata::space_stop::StopCause;
+use crate::space::{StopInForce, StopsInForce};
 
 /// The number of topics that a message names. It counts the others.
 const NAMED_MAX: usize = 3;
 
 /// The topics of one flood or limit, with one of the stops that hold them.
 struct StoppedTopics<'a> {
-    broker: BrokerId,
-    stop: &'a SpaceStop,
+    in_force: &'a StopInForce,
     names: Vec<&'a str>,
 }
 
@@ -29,40 +28,49 @@ pub(super) fn stopped_topics(image: &Image, shows: impl Fn(&str) -> bool) -> Vec
     }
     let mut by_cause = BTreeMap::new();
     for topic in image.live_topics() {
-        let Some((broker, stop)) = stops.holding_any(topic) else { continue };
-        let cause = match &stop.cause {
+        let Some(in_force) = stops.holding_any(topic) else { continue };
+        let cause = match &in_force.stop.cause {
             StopCause::Limit { name, .. } => (None, name.as_str()),
             StopCause::Flood { topic, .. } => (Some(*topic), ""),
         };
-        let stopped = StoppedTopics { broker, stop, names: Vec::new() };
+        let stopped = StoppedTopics { in_force, names: Vec::new() };
         by_cause.entry(cause).or_insert(stopped).names.push(topic.name.as_str());
     }
-    let problem = |StoppedTopics { broker, stop, names }| {
-        let shown: Vec<&str> = names.iter().copied().filter(|name| shows(name)).collect();
-        let verb = if names.len() == 1 { "takes" } else { "take" };
-        // The name of a limit could reveal a topic.
-        let reason = if shown.is_empty() && stop.flooding_topic().is_none() {
-            "a limit of bytes is reached".to_owned()
-        } else {
-            stop.reason(broker)
-        };
-        let message = format!("{} {verb} no records: {reason}", listed(&shown, names.len()));
-        let remedy = match (&stop.cause, shown.as_slice()) {
-            (StopCause::Flood { .. }, [topic]) => flood_remedy(topic),
-            _ => stop.remedy().to_owned(),
-        };
-        let problem = Problem::new(ProblemKind::TopicStopped, message).with_remedy(remedy);
-        problem.with_topics(shown.into_iter().map(str::to_owned))
-    };
-    by_cause.into_values().map(problem).collect()
+    by_cause.into_values().map(|stopped| stopped.problem(image, &shows)).collect()
 }
 
-/// Free space alone ends the stop only until the flood has filled that space, too.
-fn flood_remedy(topic: &str) -> String {
-    format!(
-        "`thalweg client list --topic {topic}` names its producers; limit it with `thalweg topic alter {topic} \
-         --config retention.bytes=SIZE_OF_EACH_PARTITION`, or end the flood and free space"
-    )
+impl StoppedTopics<'_> {
+    fn problem(&self, image: &Image, shows: impl Fn(&str) -> bool) -> Problem {
+        let StopInForce { broker, stop, .. } = self.in_force;
+        let shown: Vec<&str> = self.names.iter().copied().filter(|name| shows(name)).collect();
+        let mut reason = stop.reason(*broker);
+        let mut remedy = self.in_force.remedy(&shows);
+        match (&stop.cause, shown.as_slice()) {
+            // The name of a limit could reveal a topic.
+            (StopCause::Limit { .. }, []) => {
+                "a limit of bytes is reached".clone_into(&mut reason);
+                ProblemKind::TopicStopped.remedy().clone_into(&mut remedy);
+            }
+            (StopCause::Flood { .. }, [topic]) => {
+                let topic = shell_word(topic);
+                remedy =
+                    format!("`thalweg client list --topic {topic}` names its producers; {remedy}");
+            }
+            _ => {}
+        }
+        let protected = stop.topics.iter().flat_map(|topics| &topics.protected);
+        let mut protected: Vec<&str> =
+            protected.filter_map(|id| Some(image.live_topic(*id)?.name.as_str())).collect();
+        let count = protected.len();
+        if count > 0 {
+            protected.retain(|name| shows(name));
+            reason = format!("{reason}; the stop protects {}", listed(&protected, count));
+        }
+        let verb = if self.names.len() == 1 { "takes" } else { "take" };
+        let message = format!("{} {verb} no records: {reason}", listed(&shown, self.names.len()));
+        let problem = Problem::new(ProblemKind::TopicStopped, message).with_remedy(remedy);
+        problem.with_topics(shown.into_iter().map(str::to_owned))
+    }
 }
 
 /// One warning for each rule that is broken by a topic which the user may see.

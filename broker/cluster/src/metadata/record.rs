@@ -233,7 +233,7 @@ kinds! {
     StoreProblemChanged = 38, versions [5];
     TopicRenamed = 39, versions [7, 8, 9];
     NamesLost = 40, versions [8];
-    SpaceStopsChanged = 43, versions [8];
+    SpaceStopsChanged = 43, versions [8, 9];
     FormerPasswordChanged = 45, versions [8];
 }
 

@@ -1,5 +1,6 @@
 //! The decision of a broker that topics take no more space on one of its disks.
 
+use thalweg_protocol::text::shell_word;
 use thalweg_protocol::{BrokerId, DirectoryId, TopicId};
 use thalweg_units::readable_size;
 
@@ -12,6 +13,18 @@ fields! {
         /// The path of the first directory on the same file system.
         pub path: String,
         pub cause: StopCause,
+        pub topics: Option<StopTopics> = since 9 else None,
+    }
+
+    /// The facts about a stop's topics that only the broker with the disk has.
+    pub struct StopTopics {
+        /// The flood, or the topic of the limit that has the most bytes on the disk.
+        pub largest: TopicId,
+        /// Whether that topic has unfinished jobs or dead letters of a queue.
+        pub has_jobs: bool,
+        /// The recently written topics for which a flood is stopped. If some of them need the disk
+        /// for their `min.insync.replicas`, only those are listed.
+        pub protected: Vec<TopicId>,
     }
 }
 
@@ -50,18 +63,25 @@ impl SpaceStop {
         }
     }
 
-    pub const fn remedy(&self) -> &'static str {
-        match self.cause {
-            StopCause::Limit { .. } => {
-                "lower the retention, delete records, or raise the limit with `thalweg cluster set`"
+    /// The step that ends the stop of any kind of topic, and deletes nothing.
+    pub fn remedy(&self) -> String {
+        match &self.cause {
+            StopCause::Limit { name, .. } => {
+                let setting = shell_word(&format!("{name}=SIZE"));
+                format!("raise the limit with `thalweg cluster set {setting}`")
             }
-            StopCause::Flood { .. } => "lower its retention, delete records, or add space",
+            StopCause::Flood { .. } => "add space".to_owned(),
         }
     }
 
-    /// The reason and the remedy in one line.
+    /// The reason and that step in one line.
     pub fn explanation(&self, broker: BrokerId) -> String {
         format!("{}; {}", self.reason(broker), self.remedy())
+    }
+
+    /// Whether `stops` have this stop, possibly with older facts about its topics.
+    pub fn is_among(&self, stops: &[Self]) -> bool {
+        stops.iter().any(|stop| stop.directory == self.directory && stop.cause == self.cause)
     }
 
     /// The topic of a flood.

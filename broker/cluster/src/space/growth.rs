@@ -7,9 +7,10 @@
 //! Retention and compaction free whole segments, so a steady topic also falls and rises. Regaining
 //! a fall of up to half of the last space is no growth, even if the disk was emptier at the fall.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use thalweg_protocol::{BrokerId, DirectoryId, TopicId, TopicPartition};
+use thalweg_runtime::Monotonic;
 use thalweg_safeguards::defects::{Defect, planted};
 
 use crate::metadata::image::Image;
@@ -26,12 +27,25 @@ pub struct MeasuredDisk {
     pub logs: BTreeMap<TopicPartition, u64>,
     /// The bytes that the in-sync replicas of each topic have appended since the last measurement.
     pub appended: BTreeMap<TopicId, u64>,
+    /// The topics that were written in the last week, on any disk of the broker.
+    pub written: BTreeSet<TopicId>,
+    /// The topics with unfinished jobs or dead letters. Only a disk with stops needs them.
+    pub with_jobs: BTreeSet<TopicId>,
+    pub time: Monotonic,
 }
 
 impl MeasuredDisk {
     pub fn usage(&self) -> DiskUsage {
         let log_bytes = self.logs.values().sum();
         DiskUsage { directory: self.directory, log_bytes, free_bytes: self.free_bytes }
+    }
+
+    /// The bytes until a flood would be stopped, in the middle of the last space. A disk that is
+    /// steady beyond that point keeps some room, so that it is not rewritten for each new record.
+    pub(super) fn room_bytes(&self) -> u64 {
+        let usage = self.usage();
+        let left_at_stop = (usage.capacity() - mark_of(usage)) / 2;
+        self.free_bytes.saturating_sub(left_at_stop).max(self.free_bytes / 8)
     }
 }
 

@@ -2,16 +2,18 @@
 //!
 //! A stop counts for a partition only if its disk has an in-sync replica, so the stops of a dead
 //! broker need no expiry. A flood goes on while the cluster can *spare* its disk: every partition
-//! on that disk, of any topic, keeps `min.insync.replicas` on disks without a flood. So one small
-//! disk stops no topic, unless its filling would stop one anyway. A full disk makes its broker
-//! unready, so the cluster spares the disks of only one broker at a time.
+//! of a recently written topic on that disk keeps `min.insync.replicas` on other disks. So one
+//! small disk stops no topic, unless its filling would stop one anyway. A full disk makes its
+//! broker unready, so the cluster spares the disks of only one broker at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use thalweg_config::TopicPattern;
-use thalweg_protocol::{BrokerId, DirectoryId, TopicId};
+use thalweg_protocol::{BrokerId, DirectoryId, TopicId, TopicName};
 use thalweg_safeguards::defects::{Defect, planted};
 
+use super::remedy::remedy_for;
 use crate::metadata::image::{Image, Partition, Topic};
 use crate::metadata::space_stop::{SpaceStop, StopCause};
 
@@ -20,7 +22,17 @@ type DiskId = (BrokerId, DirectoryId);
 /// The stops of an image that apply.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StopsInForce {
-    disks: BTreeMap<DiskId, Vec<(Covered, SpaceStop)>>,
+    disks: BTreeMap<DiskId, Vec<StopInForce>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StopInForce {
+    /// The broker that has decided the stop.
+    pub broker: BrokerId,
+    pub stop: SpaceStop,
+    covered: Covered,
+    /// The name of the stop's largest topic, and the remedy that fits its kind.
+    largest: Option<(TopicName, String)>,
 }
 
 /// The topics of a stop.
@@ -51,7 +63,11 @@ impl StopsInForce {
             if matches!(covered, Covered::Pattern(_))
                 || needed.contains(&(broker, stop.path.clone()))
             {
-                disks.entry(disk).or_default().push((covered, stop.clone()));
+                let largest = stop.topics.as_ref().map(|it| it.largest).or(stop.flooding_topic());
+                let largest = largest.and_then(|topic| image.live_topic(topic));
+                let largest = largest.map(|it| (it.name.clone(), remedy_for(image, stop, it)));
+                let in_force = StopInForce { broker, stop: stop.clone(), covered, largest };
+                disks.entry(disk).or_default().push(in_force);
             }
         }
         Self { disks }
@@ -65,8 +81,8 @@ impl StopsInForce {
         self.disks.get(&(broker, directory)).map_or(0, Vec::len)
     }
 
-    /// A stop for which the partition takes no records, with the broker that has decided it.
-    pub fn holding(&self, topic: &Topic, partition: &Partition) -> Option<(BrokerId, &SpaceStop)> {
+    /// A stop for which the partition takes no records.
+    pub fn holding(&self, topic: &Topic, partition: &Partition) -> Option<&StopInForce> {
         if self.is_empty() || !topic.is_of_users() {
             return None;
         }
@@ -75,14 +91,27 @@ impl StopsInForce {
             if planted(Defect::StopOnlyForLeader) {
                 stops = if disk.0 == partition.leader { stops } else { &[] };
             }
-            let (_, stop) = stops.iter().find(|(covered, _)| covered.includes(topic))?;
-            Some((disk.0, stop))
+            stops.iter().find(|stop| stop.covered.includes(topic))
         })
     }
 
     /// A stop for which some partition of the topic takes no records.
-    pub fn holding_any(&self, topic: &Topic) -> Option<(BrokerId, &SpaceStop)> {
+    pub fn holding_any(&self, topic: &Topic) -> Option<&StopInForce> {
         topic.partitions.iter().find_map(|partition| self.holding(topic, partition))
+    }
+}
+
+impl StopInForce {
+    /// The remedy for a user who may see the topics for which `shows` is true.
+    pub fn remedy(&self, shows: impl Fn(&str) -> bool) -> String {
+        let largest = self.largest.as_ref().filter(|(name, _)| shows(name.as_str()));
+        largest.map_or_else(|| self.stop.remedy(), |(_, remedy)| remedy.clone())
+    }
+
+    /// The reason and the remedy in one line, which names no other topic.
+    pub fn explanation(&self, topic: &Topic) -> String {
+        let remedy = self.remedy(|name| name == topic.name.as_str());
+        format!("{}; {remedy}", self.stop.reason(self.broker))
     }
 }
 
@@ -109,30 +138,42 @@ impl Covered {
     }
 }
 
-/// Those of the `flooded` disks that the cluster cannot spare. Groups go on on a full disk, so
-/// internal topics need none.
+/// Those of the `flooded` disks that the cluster cannot spare.
 fn needed_disks(image: &Image, flooded: &BTreeSet<DiskId>) -> BTreeSet<DiskId> {
-    let mut brokers: BTreeSet<_> = flooded.iter().map(|(broker, _)| *broker).collect();
-    brokers.retain(|broker| image.broker(*broker).is_some_and(|it| !it.fenced));
-    if brokers.len() > 1 {
+    if planted(Defect::StopForSpareDisk) {
         return flooded.clone();
     }
-    let mut needed = BTreeSet::new();
-    if planted(Defect::StopForSpareDisk) {
-        needed.clone_from(flooded);
-    }
-    for topic in image.live_topics() {
-        if needed.len() == flooded.len() {
-            break;
+    let mut brokers: BTreeSet<_> = flooded.iter().map(|(broker, _)| *broker).collect();
+    brokers.retain(|broker| image.broker(*broker).is_some_and(|it| !it.fenced));
+    flooded.iter().copied().filter(|disk| brokers.len() > 1 || is_needed(image, *disk)).collect()
+}
+
+/// Whether a flood on the disk, or a topic that its stop protects, needs the disk.
+fn is_needed(image: &Image, disk: DiskId) -> bool {
+    let (broker, directory) = disk;
+    let stops = image.space_stops(broker).iter().filter(|stop| stop.directory == directory);
+    stops.filter(|stop| stop.flooding_topic().is_some()).any(|stop| match &stop.topics {
+        Some(topics) => {
+            let written = topics.protected.iter().chain([&topics.largest]);
+            written.filter_map(|id| image.live_topic(*id)).any(|topic| needs_disk(topic, disk))
         }
-        let minimum = topic.insync_replicas_min().max(1);
-        for partition in topic.partitions.iter().filter(|_| !topic.internal) {
-            if in_sync_disks(partition).filter(|disk| !flooded.contains(disk)).count() < minimum {
-                needed.extend(in_sync_disks(partition).filter(|disk| flooded.contains(disk)));
-            }
-        }
-    }
-    needed
+        // Before metadata version 9, any topic may be written. Groups go on on a full disk.
+        None => image.live_topics().any(|topic| !topic.internal && needs_disk(topic, disk)),
+    })
+}
+
+fn needs_disk(topic: &Topic, disk: DiskId) -> bool {
+    let mut needing = partitions_needing(topic, disk.0);
+    needing.any(|partition| in_sync_disks(partition).any(|other| other == disk))
+}
+
+/// The partitions of the topic that would have too few in-sync replicas without the broker.
+pub(super) fn partitions_needing(
+    topic: &Topic,
+    broker: BrokerId,
+) -> impl Iterator<Item = &Arc<Partition>> {
+    let minimum = topic.insync_replicas_min().max(1);
+    topic.partitions.iter().filter(move |it| it.isr.len() <= minimum && it.isr.contains(&broker))
 }
 
 fn in_sync_disks(partition: &Partition) -> impl Iterator<Item = DiskId> {

@@ -1,8 +1,8 @@
 //! The thread that compacts logs: chooses the next log, limits the speed, and records the results.
 //!
-//! Owns the order (requested logs first, then the largest dirty share), the memory, and the state
-//! of each compacted log. `storage` does the work of a run. A log whose run fails is unchanged. It
-//! is tried again later, or at once on request, and does not hold up the others.
+//! Owns the order (requested logs, then those that lack space, then the largest dirty share), the
+//! memory, and the state of each compacted log. `storage` does the work of a run. A log whose run
+//! fails is unchanged. It is tried again later, or at once on request, and holds up no other.
 //!
 //! Parallel runs never divide the memory, because each further pass rewrites a log from its start.
 //! A run waits until it gets all that it needs, or all that there is.
@@ -170,13 +170,21 @@ impl Worker {
             {
                 due = self.compact_until_asked(&due, runs_max);
                 self.serve_asked();
+                if self.is_hurried() {
+                    due = self.due();
+                }
             }
             pause = interval.saturating_sub(self.clock.now().since(began));
         }
     }
 
-    /// Compacts up to `runs_max` logs at a time. Begins no run after a request or a stop, or
-    /// without current settings, and returns the logs that are left then.
+    /// Whether a log has become urgent since [`due`](Self::due) has listed the logs.
+    fn is_hurried(&self) -> bool {
+        self.table.directories().iter().any(|it| it.wants_compaction.load(Ordering::Acquire))
+    }
+
+    /// Compacts up to `runs_max` logs at a time. Begins no run after a request or a stop, without
+    /// current settings, or ahead of an urgent log. Returns the logs that are left then.
     fn compact_until_asked(&self, due: &[Arc<Partition>], runs_max: usize) -> Vec<Arc<Partition>> {
         let mut by_directory: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for partition in due {
@@ -200,6 +208,9 @@ impl Worker {
 
     /// The memory for the keys of one of `runs` parallel runs; `None` if no run may begin.
     fn wait_for_memory(&self, partition: &Partition, runs: usize) -> Option<KeyMemory<'_>> {
+        if self.is_hurried() && !partition.is_compaction_urgent(&*self.clock) {
+            return None;
+        }
         let bytes_max = self.options.memory_bytes_max;
         while !self.shared.is_asked_or_stopped() && self.table.has_current_settings() {
             // The log may have grown during the wait.
@@ -220,7 +231,7 @@ impl Worker {
         while self.shared.wait(left.min(LOOK_FOR_COPIES), self.table.has_current_settings()) {
             self.compact_new_copies();
             left = left.saturating_sub(LOOK_FOR_COPIES);
-            let is_asked = !self.shared.state.locked().asked.is_empty();
+            let is_asked = !self.shared.state.locked().asked.is_empty() || self.is_hurried();
             if left.is_zero() || is_asked && self.table.has_current_settings() {
                 return true;
             }
@@ -277,8 +288,11 @@ impl Worker {
         }
     }
 
-    /// The partitions that are due, in descending order of their dirty share.
+    /// The partitions that are due: the urgent ones, and then by descending dirty share.
     fn due(&self) -> Vec<Arc<Partition>> {
+        for directory in self.table.directories() {
+            directory.wants_compaction.store(false, Ordering::Release);
+        }
         let now = self.clock.now();
         let mut online = self.table.online();
         online.retain(|partition| partition.is_compacted());
@@ -310,11 +324,12 @@ impl Worker {
             self.metrics.show(&topic, number, plan.dirty_ppm(), known.failure.is_some());
             let has_due_tombstone = plan.has_due_tombstone_below(partition.tombstones_kept_from())
                 && self.clock.expiry_time().is_some();
-            if (plan.is_due || has_due_tombstone) && now >= known.retry_at {
-                due.push((plan.dirty_ppm(), partition));
+            let is_urgent = partition.is_compaction_urgent(&*self.clock);
+            if (plan.is_due || has_due_tombstone || is_urgent) && now >= known.retry_at {
+                due.push(((is_urgent, plan.dirty_ppm()), partition));
             }
         }
-        due.sort_by_key(|(ppm, _)| std::cmp::Reverse(*ppm));
+        due.sort_by_key(|(rank, _)| std::cmp::Reverse(*rank));
         due.into_iter().map(|(_, partition)| partition).collect()
     }
 
@@ -389,12 +404,18 @@ impl Worker {
         };
         let is_held = first_held < request.high_watermark;
         let high_watermark = request.high_watermark.min(first_held);
-        let request = CompactionRequest { high_watermark, memory_bytes_max, is_asked, ..request };
+        let mut request =
+            CompactionRequest { high_watermark, memory_bytes_max, is_asked, ..request };
         let Some(rules) = partition.settings().log.compaction else {
             return self.note(topic_partition, |log| log.is_asked = false);
         };
         let plan = partition.reader().plan_compaction(&rules, &request);
-        let has_work = plan.is_due || plan.has_due_tombstone_below(first_held);
+        let is_urgent = plan.dirty_bytes > partition.slack_bytes();
+        if is_urgent {
+            // A demanded run ignores the minimum lag, so it must end where this plan ends.
+            request = CompactionRequest { high_watermark: plan.end, is_asked: true, ..request };
+        }
+        let has_work = plan.is_due || plan.has_due_tombstone_below(first_held) || is_urgent;
         if is_held && !has_work && !is_asked {
             return;
         }

@@ -69,12 +69,20 @@ impl Emptying {
     }
 
     fn retain(&mut self, partition: Arc<Partition>, table: &PartitionTable, clock: &dyn Clock) {
-        if let Err(error) = partition.retain_exactly(clock, table.has_shared_defaults()) {
-            report(&partition, &error);
-        }
+        retain_exactly(&partition, table, clock);
         if let Some(share) = partition.deleted_share() {
             self.candidates.insert((share, partition.topic_partition()), partition);
         }
+    }
+}
+
+pub(super) fn retain_exactly(
+    partition: &Arc<Partition>,
+    table: &PartitionTable,
+    clock: &dyn Clock,
+) {
+    if let Err(error) = partition.retain_exactly(clock, table.has_shared_defaults()) {
+        report(partition, &error);
     }
 }
 

@@ -2,11 +2,12 @@
 //! retention, so that a slow disk delays no other. Ticks have their own, which waits for no disk.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use thalweg_runtime::{Clock, Monotonic, Tasks};
 
-use super::emptying::Emptying;
+use super::emptying::{Emptying, retain_exactly};
 use super::stoppable::{StopSignal, StoppableThread};
 use crate::disk::directory::Directory;
 use crate::driver::partition::Partition;
@@ -24,11 +25,11 @@ const FRESH_FOR: Duration = Duration::from_secs(30);
 /// other records. Each time, a log copies at most the rest of one segment.
 const ERASURE_INTERVAL: Duration = Duration::from_hours(12);
 
-/// The interval of retention for stopped partitions, whose producers wait for the freed bytes.
-const STOPPED_RETENTION_INTERVAL: Duration = Duration::from_secs(3);
+/// The interval of checks for logs under pressure, whose producers soon wait for the freed bytes.
+const RELIEF_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A stopped partition copies the rest of a segment if that frees this many thousandths of it.
-const STOPPED_SHARE_MIN: u64 = 50;
+/// A log under pressure copies the rest of a segment if that frees this many thousandths of it.
+const RELIEVING_SHARE_MIN: u64 = 10;
 
 /// The intervals of periodic work.
 #[derive(Clone, Copy, Debug)]
@@ -92,7 +93,7 @@ pub(crate) struct Rounds {
     emptying: Emptying,
     last_checkpoint: Monotonic,
     last_retention: Monotonic,
-    last_stopped_retention: Monotonic,
+    last_relief: Monotonic,
     /// Whether the last check of the retention has lacked current settings.
     is_retention_held: bool,
     /// The time since which a check of the retention waits for a lookup of the queues.
@@ -118,7 +119,7 @@ impl Rounds {
             emptying: Emptying::default(),
             last_checkpoint: Monotonic::ZERO,
             last_retention: Monotonic::ZERO,
-            last_stopped_retention: Monotonic::ZERO,
+            last_relief: Monotonic::ZERO,
             is_retention_held: false,
             lookup_asked: None,
             next_erasure: Monotonic::ZERO,
@@ -150,9 +151,9 @@ impl Rounds {
             self.retain();
             self.is_retention_held = !has_current_settings || !self.table.has_current_settings();
         }
-        if now.since(self.last_stopped_retention) >= STOPPED_RETENTION_INTERVAL {
-            self.last_stopped_retention = now;
-            self.retain_stopped();
+        if now.since(self.last_relief) >= RELIEF_INTERVAL {
+            self.last_relief = now;
+            self.relieve();
         }
         if now.since(self.last_freshness_expiry) >= FRESH_FOR {
             self.last_freshness_expiry = now;
@@ -191,20 +192,46 @@ impl Rounds {
         self.table.note_appends(&self.directory);
     }
 
-    /// The same for the stopped partitions. A stop ends only when bytes leave the disk, so their
-    /// deleted records cannot wait for the next erasure.
-    fn retain_stopped(&mut self) {
+    /// Frees the space of the logs that are stopped, or near a stop. Their work is otherwise due
+    /// only after further appends, which a stop refuses.
+    fn relieve(&mut self) {
         let shares = self.directory.shares();
-        if !shares.take_stop_mark() {
+        if !shares.take_pressure_mark() {
             return;
         }
-        let partitions = self.table.held_by(self.directory.dir().directory_id());
-        for partition in partitions.into_iter().filter(|partition| partition.has_space_stop()) {
-            shares.mark_stop();
-            self.clean(&partition);
-            if partition.deleted_share() >= Some(STOPPED_SHARE_MIN) {
-                self.emptying.begin(partition);
-            }
+        let mut partitions = self.table.held_by(self.directory.dir().directory_id());
+        partitions.retain(|partition| partition.is_under_pressure());
+        if !partitions.is_empty() {
+            shares.mark_pressure();
+        }
+        for partition in partitions {
+            self.hurry_compaction(&partition);
+            self.hurry_retention(partition);
+        }
+    }
+
+    fn hurry_compaction(&self, partition: &Arc<Partition>) {
+        let closes =
+            partition.is_compacted() && partition.reader().active_bytes() > partition.slack_bytes();
+        // The compactor reports the errors of a log that cannot roll.
+        let is_closed = closes && partition.close_segment(self.clock.stamp(), true).is_ok();
+        if is_closed || partition.is_compaction_urgent(&*self.clock) {
+            self.directory.wants_compaction.store(true, Ordering::Release);
+        }
+    }
+
+    /// Whole segments go first, because they need no copy.
+    fn hurry_retention(&mut self, partition: Arc<Partition>) {
+        if !partition.is_retention_urgent(&*self.clock) {
+            return;
+        }
+        self.clean(&partition);
+        if !partition.is_retention_urgent(&*self.clock) {
+            return;
+        }
+        retain_exactly(&partition, &self.table, &*self.clock);
+        if partition.deleted_share() >= Some(RELIEVING_SHARE_MIN) {
+            self.emptying.begin(partition);
         }
     }
 

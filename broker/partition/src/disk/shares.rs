@@ -27,8 +27,8 @@ pub struct DiskShares {
     copy_floor_bytes: AtomicU64,
     /// Whether anything was appended since the last measurement.
     is_written: AtomicBool,
-    /// Whether a replica on the disk may be stopped. It spares other disks the search for those.
-    stop_mark: AtomicBool,
+    /// Whether a log on the disk may be under pressure. It spares other disks the search for those.
+    pressure_mark: AtomicBool,
     wanted: Notify,
     /// The limits that are nearly reached, in words.
     near_limits: Mutex<Vec<String>>,
@@ -57,7 +57,7 @@ impl DiskShares {
             has_limits: AtomicBool::new(false),
             copy_floor_bytes: AtomicU64::new(0),
             is_written: AtomicBool::new(false),
-            stop_mark: AtomicBool::new(false),
+            pressure_mark: AtomicBool::new(false),
             wanted: Notify::new(),
             near_limits: Mutex::default(),
         }
@@ -107,7 +107,7 @@ impl DiskShares {
         self.is_flood(share, unmeasured).then(|| {
             self.wanted.notify_one();
             let path = self.dir.path().display();
-            let remedy = "if this lasts, lower its retention, delete records, or add space";
+            let remedy = "if this lasts, see `thalweg cluster check`";
             format!("it takes the space on {path} that other topics need; {remedy}").into()
         })
     }
@@ -131,14 +131,14 @@ impl DiskShares {
         self.copy_floor_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Notes that a replica on the disk is stopped.
-    pub(crate) fn mark_stop(&self) {
-        self.stop_mark.store(true, Ordering::Release);
+    /// Notes that a replica on the disk is stopped, or near a stop.
+    pub(crate) fn mark_pressure(&self) {
+        self.pressure_mark.store(true, Ordering::Release);
     }
 
-    /// Whether a stop was marked since the last call.
-    pub(crate) fn take_stop_mark(&self) -> bool {
-        self.stop_mark.swap(false, Ordering::AcqRel)
+    /// Whether pressure was marked since the last call.
+    pub(crate) fn take_pressure_mark(&self) -> bool {
+        self.pressure_mark.swap(false, Ordering::AcqRel)
     }
 
     /// Waits until an append asks for a measurement.

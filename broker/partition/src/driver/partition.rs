@@ -115,6 +115,8 @@ pub struct Partition {
     space_stop: ArcSwapOption<String>,
     /// See [`Partition::set_ordered_copy`].
     is_ordered_copy: AtomicBool,
+    /// See [`Partition::slack_bytes`].
+    slack_bytes: AtomicU64,
     settings: ArcSwap<PartitionSettings>,
     waiters: Waiters,
     resumed_sequences: Mutex<ResumedSequences>,
@@ -166,6 +168,7 @@ impl Partition {
             share: parts.directory.shares().of(parts.topic_partition.topic),
             space_stop: ArcSwapOption::empty(),
             is_ordered_copy: AtomicBool::new(false),
+            slack_bytes: AtomicU64::new(u64::MAX),
             directory: parts.directory,
             settings: ArcSwap::from_pointee(parts.settings),
             waiters: Waiters::default(),

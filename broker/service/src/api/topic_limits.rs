@@ -30,7 +30,7 @@ impl Call for DescribeTopicLimitsRequest {
         let stops = StopsInForce::of(&image);
         Started::Ready(Ok(DescribeTopicLimitsResponse {
             rules: image.rules_of(topic).map(ToString::to_string).collect(),
-            stop: stops.holding_any(topic).map(|(broker, stop)| stop.explanation(broker)),
+            stop: stops.holding_any(topic).map(|stop| stop.explanation(topic)),
             creation_configs: Vec::new(),
         }))
     }

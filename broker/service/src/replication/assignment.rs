@@ -79,6 +79,14 @@ impl AssignmentOptions {
         self.table.directories().iter().find(|dir| dir.dir().directory_id() == id)
     }
 
+    /// Compaction copies a segment before it frees that segment. So the copy must fit into half of
+    /// the space that is left when a flood is stopped.
+    fn compacted_segment_bytes_max(&self) -> u32 {
+        let disks = self.table.directories().iter().filter_map(|it| it.dir().last_space());
+        let smallest = disks.map(|space| space.total).min().unwrap_or(u64::MAX);
+        u32::try_from(smallest / 32).unwrap_or(u32::MAX)
+    }
+
     fn settings(&self, topic: &Topic, defaults: &TopicOverrides) -> PartitionSettings {
         let defaults = if topic.internal { &defaults.for_internal_topics() } else { defaults };
         let mut config = TopicConfig::resolve(defaults, &topic.configs);
@@ -90,6 +98,10 @@ impl AssignmentOptions {
         }
         let mut settings = PartitionSettings::new(&self.config, &config);
         settings.log.priority = write_priority(topic);
+        if settings.log.compaction.is_some() {
+            let bytes_max = self.compacted_segment_bytes_max().max(settings.log.batch_bytes_max);
+            settings.log.segment_bytes = settings.log.segment_bytes.min(bytes_max);
+        }
         settings.may_have_jobs = !topic.internal;
         settings.has_default_retention = config.has_default_retention();
         // A merge reads its copies back.

@@ -62,6 +62,7 @@ fn waiting_partitions(partitions: i32, backlog_bytes: u64) -> Vec<UploadFacts> {
         high_watermark: Offset::new(10),
         uploadable_bytes: 800,
         backlog_bytes,
+        slack_bytes: u64::MAX,
     };
     (0..partitions).map(facts).collect()
 }

@@ -1,8 +1,8 @@
 //! Plans the uploads of all partitions that this broker leads. Pure.
 //!
 //! ```text
-//!     records -> built     : an object is full, or its first record has waited for the upload
-//!                            delay
+//!     records -> built     : an object is full, its first record has waited for the upload
+//!                            delay, or a stop for lack of space is near
 //!     built   -> stored    : the store has confirmed it; after a failure the same name and bytes
 //!                            are sent again
 //!     stored  -> committed : a check has found the cluster's catalog, and an image shows the new

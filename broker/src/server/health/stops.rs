@@ -17,12 +17,12 @@ use futures_util::future::{join_all, select_all};
 use thalweg_cluster::request::ReportSpaceStops;
 use thalweg_cluster::{
     DiskSharing, DiskUsage, Image, LimitUse, MeasuredDisk, MetadataHandle, SpaceStop, StopCause,
-    StopsInForce, TopicAllowance,
+    StopsInForce,
 };
 use thalweg_metrics::amount;
 use thalweg_partition::{Directory, PartitionTable};
-use thalweg_protocol::{BrokerEpoch, DirectoryId};
-use thalweg_runtime::Outage;
+use thalweg_protocol::{BrokerEpoch, DirectoryId, TopicId};
+use thalweg_runtime::{Clock, Outage};
 use thalweg_storage::LogDir;
 use thalweg_units::readable_size;
 use tokio::sync::watch;
@@ -36,6 +36,9 @@ const PAUSE_MAX: Duration = Duration::from_millis(200);
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// A flood is stopped only for topics that were written within this time.
+const WRITTEN_WITHIN_MS: i64 = 7 * 24 * 60 * 60 * 1_000;
+
 /// The stops that this broker has decided, by disk.
 type Decided = watch::Sender<BTreeMap<DirectoryId, Vec<SpaceStop>>>;
 
@@ -44,6 +47,7 @@ pub(in crate::server) struct StopDriver {
     pub(in crate::server) metadata: MetadataHandle,
     /// The epoch of this broker's registration.
     pub(in crate::server) epoch: BrokerEpoch,
+    pub(in crate::server) clock: Arc<dyn Clock>,
 }
 
 /// The measurements of one disk.
@@ -51,6 +55,7 @@ struct WatchedDisk<'a> {
     table: &'a PartitionTable,
     /// All directories on the file system. The first gives the disk its id, path and metrics.
     directories: Vec<&'a Arc<Directory>>,
+    clock: &'a dyn Clock,
     sharing: DiskSharing,
     /// The stops that this broker's leaders know from the metadata.
     obeyed: Vec<SpaceStop>,
@@ -79,8 +84,14 @@ impl StopDriver {
                 DiskSharing::resume(&image, self.table.me(), directories[0].dir().disk_id());
             let obeyed = sharing.stops().to_vec();
             let shown_patterns = BTreeSet::new();
-            let disk =
-                WatchedDisk { table: &self.table, directories, sharing, obeyed, shown_patterns };
+            let disk = WatchedDisk {
+                table: &self.table,
+                directories,
+                clock: &*self.clock,
+                sharing,
+                obeyed,
+                shown_patterns,
+            };
             stops.insert(disk.first().dir().disk_id(), disk.stops_of_directories());
             disks.push(disk);
         }
@@ -213,6 +224,9 @@ impl WatchedDisk<'_> {
             shares.push((topic, share, bytes));
         }
         let replicas = self.table.on_disk(dir.disk_id());
+        // The question keeps the lookups of queues going, so only a disk with stops asks it.
+        let has_stops = !self.sharing.stops().is_empty();
+        let with_jobs = replicas.iter().filter(|replica| has_stops && replica.has_jobs());
         let disk = MeasuredDisk {
             directory: dir.directory_id(),
             path: dir.path().display().to_string(),
@@ -222,13 +236,20 @@ impl WatchedDisk<'_> {
                 .map(|it| (it.topic_partition(), it.reader().bytes_on_disk()))
                 .collect(),
             appended,
+            written: self.written_topics(),
+            with_jobs: with_jobs.map(|replica| replica.topic_partition().topic).collect(),
+            time: self.clock.now(),
         };
         let former = self.sharing.stops().to_vec();
         let allowances = self.sharing.measure(image, &disk, &self.obeyed);
+        for replica in &replicas {
+            let allowance = allowances.get(&replica.topic_partition().topic);
+            let log_bytes = disk.logs[&replica.topic_partition()];
+            replica.set_slack_bytes(allowance.and_then(|it| it.slack_bytes(log_bytes)));
+        }
         for (topic, share, measured) in shares {
-            let TopicAllowance { bytes_left, leaves_space } =
-                allowances.get(&topic).cloned().unwrap_or_default();
-            share.renew(measured, bytes_left, leaves_space);
+            let allowance = allowances.get(&topic).cloned().unwrap_or_default();
+            share.renew(measured, allowance.bytes_left, allowance.leaves_space);
         }
         let limits = self.sharing.limits();
         let near: Vec<_> = limits.iter().filter(|limit| limit.is_near()).map(in_words).collect();
@@ -242,6 +263,14 @@ impl WatchedDisk<'_> {
         disk.usage()
     }
 
+    /// The logs store the times of their appends, so a restart changes nothing here.
+    fn written_topics(&self) -> BTreeSet<TopicId> {
+        let since = self.clock.stamp().plus(-WRITTEN_WITHIN_MS);
+        let mut replicas = self.table.online();
+        replicas.retain(|replica| replica.reader().last_append_time() >= Some(since));
+        replicas.iter().map(|replica| replica.topic_partition().topic).collect()
+    }
+
     fn log_changes(&self, image: &Image, former: &[SpaceStop]) {
         let topics = |stop: &SpaceStop| match &stop.cause {
             StopCause::Limit { name, .. } => name.clone(),
@@ -250,12 +279,12 @@ impl WatchedDisk<'_> {
             }
         };
         let stops = self.sharing.stops();
-        for stop in stops.iter().filter(|stop| !former.contains(stop)) {
+        for stop in stops.iter().filter(|stop| !stop.is_among(former)) {
             let explanation = stop.explanation(self.table.me());
             let stop = topics(stop);
             tracing::warn!(stop, "a disk stops new records of {stop}: {explanation}");
         }
-        for stop in former.iter().filter(|stop| !stops.contains(stop)) {
+        for stop in former.iter().filter(|stop| !stop.is_among(stops)) {
             tracing::info!(stop = topics(stop), directory = stop.path, "a disk has ended a stop");
         }
     }

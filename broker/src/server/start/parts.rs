@@ -474,6 +474,7 @@ impl BrokerParts {
             table: Arc::clone(table),
             metadata: membership.metadata.clone(),
             epoch: membership.epoch,
+            clock: Arc::clone(&listening.clock),
         };
         self.spawn_on_coordinator("stops", async move { stops.run().await });
         self.spawn("health", async move {

@@ -213,7 +213,8 @@ fn healing_relieves_only_a_disk_that_holds_up_writes() {
     let flood: fn(&mut World) = |world| {
         let topic = world.topic_partition("t", 0).topic;
         let cause = StopCause::Flood { topic, growth_bytes: 2, free_bytes: 1 };
-        let stops = vec![SpaceStop { directory: directory(id(1), 0), path: String::new(), cause }];
+        let directory = directory(id(1), 0);
+        let stops = vec![SpaceStop { directory, path: String::new(), cause, topics: None }];
         let broker_epoch = world.broker(1).epoch;
         world.submit(&ControllerRequest::ReportSpaceStops { broker: id(1), broker_epoch, stops });
     };

@@ -1,6 +1,6 @@
 //! Floods and limits of bytes, on simulated disks whose brokers report their stops.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use thalweg_harness::assert_caught;
 use thalweg_problems::ProblemKind;
@@ -40,6 +40,9 @@ impl Site {
                 free_bytes: *capacity,
                 logs: BTreeMap::new(),
                 appended: BTreeMap::new(),
+                written: BTreeSet::new(),
+                with_jobs: BTreeSet::new(),
+                time: thalweg_runtime::Monotonic::ZERO,
             },
             sharing: DiskSharing::resume(&cluster.image, id(broker), directory(broker)),
             allowances: BTreeMap::new(),
@@ -52,7 +55,7 @@ impl Site {
         site
     }
 
-    /// The first broker leads.
+    /// The first broker leads. The topic counts as written.
     fn create(&mut self, name: &str, brokers: &[i32]) {
         let replicas = vec![(PartitionIndex::new(0), ids(brokers))];
         self.cluster.create(NewTopic { name: name.to_owned(), replicas, ..NewTopic::default() });
@@ -64,6 +67,7 @@ impl Site {
             let request =
                 ControllerRequest::AssignDirectories { broker: id(broker), broker_epoch, replicas };
             self.cluster.submit(&request).unwrap();
+            self.disk(broker).measured.written.insert(topic);
             self.copy(name, broker, 0);
         }
     }
@@ -109,6 +113,28 @@ impl Site {
             let report = ControllerRequest::ReportSpaceStops { broker, broker_epoch, stops };
             self.cluster.submit(&report).unwrap();
         }
+    }
+
+    /// Lets the topic's last write become older than a week.
+    fn abandon(&mut self, name: &str) {
+        let topic = self.partition(name).topic;
+        for disk in &mut self.disks {
+            disk.measured.written.remove(&topic);
+        }
+        self.measure();
+    }
+
+    fn wait(&mut self, seconds: u64) {
+        for disk in &mut self.disks {
+            disk.measured.time = disk.measured.time.plus(std::time::Duration::from_secs(seconds));
+        }
+        self.measure();
+    }
+
+    fn slack(&self, name: &str) -> Option<u64> {
+        let partition = self.partition(name);
+        let Disk { allowances, measured, .. } = &self.disks[0];
+        allowances[&partition.topic].slack_bytes(measured.logs[&partition])
     }
 
     fn restart(&mut self, broker: i32) {
@@ -179,7 +205,7 @@ fn flood_leaves_as_much_as_it_has_taken() {
         site.flood(&["flood"]);
         assert_eq!((site.used(), site.is_stopped("steady")), (9_260, false));
         let message = "flood takes no records: it has taken 760 B of the last space on /data of \
-                       broker 1, and only 740 B are left for other topics";
+                       broker 1, and only 740 B are left for other topics; the stop protects steady";
         assert_eq!(site.problems(true), [message]);
         site.write("flood", 0, 250);
         assert!(site.is_stopped("flood"));
@@ -340,6 +366,51 @@ fn flood_stops_for_a_disk_that_another_topic_needs() {
     site.create("single", &[1]);
     site.flood(&["flood"]);
     assert_eq!(site.used(), 9_260);
+    assert!(site.problems(true)[0].ends_with("; the stop protects single"));
+    assert!(site.problems(false)[0].ends_with("; the stop protects a topic"));
+    site.abandon("single");
+    assert!(!site.is_stopped("flood"));
+}
+
+#[test]
+fn idle_topic_stops_no_flood() {
+    let mut site = mostly_steady(&[CAPACITY]);
+    site.abandon("steady");
+    site.write("flood", 1_900, 0);
+    assert_eq!(site.disks[0].sharing.stops(), []);
+}
+
+#[test]
+fn stop_ends_once_nothing_is_freed_and_the_rest_fits() {
+    for (rule, bytes) in [("space_limit.flood=1000", 1_010), ("share_disks=true", 1_260)] {
+        let mut site = mostly_steady(&[CAPACITY]);
+        site.cluster.set_for_all(rule).unwrap();
+        site.write("flood", bytes, 0);
+        for _ in 0..2 {
+            site.wait(9);
+            site.write("flood", 0, 10);
+            assert!(site.is_stopped("flood"), "{rule}");
+        }
+        site.wait(10);
+        assert!(!site.is_stopped("flood"), "{rule}");
+        site.write("flood", 20, 0);
+        site.wait(60);
+        assert!(site.is_stopped("flood"), "{rule}");
+    }
+}
+
+#[test]
+fn slack_shrinks_as_a_stop_approaches() {
+    let mut site = Site::new(&[CAPACITY]);
+    site.cluster.set_for_all("space_limit.flood=1000").unwrap();
+    for (appended, slack) in [(500, None), (250, Some(251)), (240, Some(11)), (20, Some(0))] {
+        site.write("flood", appended, 0);
+        assert_eq!(site.slack("flood"), slack);
+    }
+    site.write("steady", 3_000, 0);
+    assert_eq!(site.slack("steady"), None);
+    site.write("steady", 5_000, 0);
+    assert_eq!(site.slack("steady"), Some(213));
 }
 
 #[test]

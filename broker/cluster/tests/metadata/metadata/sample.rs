@@ -14,9 +14,9 @@ use thalweg_cluster::{
     NamesLost, Partition, PartitionChanged, PartitionEpoch, PartitionsAdded, ProducerIdsGranted,
     ProducerIdsReserved, Proposal, QuotaChanged, RemovedBroker, Replica, ReplicaEnd, RequestId,
     RequestsAnswered, SaltKeyChosen, SettingEdit, SettingsChanged, Sickness, SicknessChanged,
-    SpaceStop, SpaceStopsChanged, StopCause, StoreClaim, StoreClaimChanged, StoreProblem,
-    StoreProblemChanged, Term, TopicConfigChanged, TopicCreated, TopicDeleted, TopicMerge,
-    TopicRenamed, TopicsGone, Trashed, VoterId, Voters, VotersChanged, VotersChosen,
+    SpaceStop, SpaceStopsChanged, StopCause, StopTopics, StoreClaim, StoreClaimChanged,
+    StoreProblem, StoreProblemChanged, Term, TopicConfigChanged, TopicCreated, TopicDeleted,
+    TopicMerge, TopicRenamed, TopicsGone, Trashed, VoterId, Voters, VotersChanged, VotersChosen,
 };
 use thalweg_protocol::access::{
     Acl, Operation, Pattern, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
@@ -468,7 +468,11 @@ pub(crate) fn safe_defaults_kinds() -> Vec<Vec<MetadataRecord>> {
         name: name(&format!("__trash.lost.{topic}")),
         trashed: Some(Trashed { name: name("lost"), deleted, expiry: None, merge: Some(merge) }),
     };
-    vec![vec![MetadataVersionRaised { version: 9 }.into()], vec![merging.into()]]
+    let mut changed = space_stops();
+    let protected = vec![topic_id(0xb4), topic_id(0xb5)];
+    changed.stops[1].topics =
+        Some(StopTopics { largest: topic_id(0xb3), has_jobs: true, protected });
+    vec![vec![MetadataVersionRaised { version: 9 }.into()], vec![merging.into(), changed.into()]]
 }
 
 fn space_stops() -> SpaceStopsChanged {
@@ -476,7 +480,12 @@ fn space_stops() -> SpaceStopsChanged {
         StopCause::Limit { name: "space_limit.a.*".to_owned(), value: "30%".to_owned() },
         StopCause::Flood { topic: topic_id(0xb3), growth_bytes: 31, free_bytes: 30 },
     ];
-    let stop = |cause| SpaceStop { directory: directory(0xd1), path: "/data".to_owned(), cause };
+    let stop = |cause| SpaceStop {
+        directory: directory(0xd1),
+        path: "/data".to_owned(),
+        cause,
+        topics: None,
+    };
     SpaceStopsChanged { broker: BROKER, stops: causes.map(stop).to_vec() }
 }
 

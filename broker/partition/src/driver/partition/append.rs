@@ -7,6 +7,7 @@
 //! The promotion of a mirror adds a [seal](crate::driver::mirror).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use thalweg_config::SchemaValidation;
 use thalweg_progress::time_of_delivery;
@@ -689,12 +690,27 @@ impl Partition {
     pub fn set_space_stop(&self, explanation: Option<String>) {
         if self.space_stop.load().as_deref() != explanation.as_ref() {
             self.space_stop.store(explanation.map(Arc::new));
-            self.directory.shares().mark_stop();
+            self.directory.shares().mark_pressure();
         }
     }
 
-    pub(crate) fn has_space_stop(&self) -> bool {
-        self.space_stop.load().is_some()
+    /// Sets the slack that the last measurement of the disk allows; `None` if no stop is near.
+    pub fn set_slack_bytes(&self, bytes: Option<u64>) {
+        self.slack_bytes.store(bytes.unwrap_or(u64::MAX), Ordering::Relaxed);
+        if bytes.is_some() {
+            self.directory.shares().mark_pressure();
+        }
+    }
+
+    /// The bytes that retention, compaction and uploads may each leave for later. Above that, their
+    /// work is due at once. It shrinks as a stop approaches, and is 0 during a stop.
+    pub fn slack_bytes(&self) -> u64 {
+        if self.space_stop.load().is_some() { 0 } else { self.slack_bytes.load(Ordering::Relaxed) }
+    }
+
+    /// Whether a stop is so near that the log is larger than its [slack](Self::slack_bytes).
+    pub(crate) fn is_under_pressure(&self) -> bool {
+        self.reader.bytes_on_disk() > self.slack_bytes()
     }
 
     /// Refuses the writes that can wait for space while the topic is stopped.

@@ -1,5 +1,5 @@
 //! Removes records from logs: leaders on request and by retention, followers as their leaders have
-//! done, and both by compaction and by retention on a full disk.
+//! done, and both by compaction and by retention for lack of space.
 //!
 //! A leader answers a request to delete records once all in-sync replicas have reported the new log
 //! start. So a follower makes its log start durable before its next fetch. Retention or one request
@@ -279,7 +279,11 @@ impl Partition {
         let Some(head) = self.head().filter(|_| is_required) else { return end };
         // Also during a suspicion, which objects that stay lost renew in each sweep.
         let saved_end = head.saved_end.max(log.local_start()).min(self.high_watermark());
-        let expired_end = log.expired_end(now, saved_end).unwrap_or(Offset::ZERO);
+        let expired_end = if self.is_under_pressure() {
+            log.retention_start(now, saved_end)
+        } else {
+            log.expired_end(now, saved_end).unwrap_or(Offset::ZERO)
+        };
         self.head.request_check(expired_end).max(log.local_start()).min(end)
     }
 
@@ -296,7 +300,24 @@ impl Partition {
         self.head.confirm(end);
     }
 
-    /// Applies retention without regard to segments, for a full disk. A follower does so itself:
+    /// Whether more than the [slack](Self::slack_bytes) is deleted, or past its retention. May
+    /// block on the disk.
+    pub(crate) fn is_retention_urgent(&self, clock: &dyn Clock) -> bool {
+        let slack = self.slack_bytes();
+        let now = clock.expiry_time();
+        let Ok(guard) = self.lock_log() else { return false };
+        let Some(log) = guard.as_ref().filter(|log| log.may_free_more_than(slack, now)) else {
+            return false;
+        };
+        let bounds = self.deletion_bounds();
+        let start = self.exact_start(log, now, bounds.retention_end).max(bounds.deleted_end);
+        drop(guard);
+        // No replica repairs deleted batches, so their producers would stay unknown.
+        self.check_state_is_whole().is_ok()
+            && self.reader.bytes_on_disk().saturating_sub(self.reader.bytes_from(start)) > slack
+    }
+
+    /// Applies retention without regard to segments, for lack of space. A follower does so itself:
     /// its leader may have space, and then keeps whole segments. It needs the leader's
     /// defaults for that, because once it is elected, all replicas delete up to its log start.
     pub(crate) fn retain_exactly(
@@ -311,7 +332,11 @@ impl Partition {
             return Ok(());
         }
         let bounds = self.deletion_bounds();
-        let log_start = self.exact_start(log, now, bounds.retention_end).max(bounds.deleted_end);
+        let mut end = bounds.retention_end;
+        if !self.dir().is_full() {
+            end = self.limit_to_confirmed(log, now, end);
+        }
+        let log_start = self.exact_start(log, now, end).max(bounds.deleted_end);
         if log_start == log.local_start() {
             return Ok(());
         }
@@ -402,6 +427,11 @@ impl Partition {
         }
     }
 
+    /// Whether it is known to have unfinished jobs or dead letters of a queue.
+    pub fn has_jobs(&self) -> bool {
+        self.first_held().is_some_and(|first| first.max(self.log_start()) < self.high_watermark())
+    }
+
     /// The records from this offset on must not be deleted for their age.
     pub fn age_end(&self) -> Offset {
         if !self.settings.load().retention_waits() {
@@ -457,6 +487,19 @@ impl Partition {
         let rules: CompactionOptions = self.settings().log.compaction?;
         let request = self.compaction_request(clock.expiry_time(), clock.stamp());
         Some(self.reader.plan_compaction(&rules, &request))
+    }
+
+    /// Whether a run would compact more new bytes than the [slack](Self::slack_bytes).
+    pub(crate) fn is_compaction_urgent(&self, clock: &dyn Clock) -> bool {
+        let slack = self.slack_bytes();
+        let Some(rules) = self.settings().log.compaction else { return false };
+        if self.reader.uncompacted_bytes() <= slack {
+            return false;
+        }
+        let mut request = self.compaction_request(clock.expiry_time(), clock.stamp());
+        let first_held = self.first_held().unwrap_or(Offset::ZERO);
+        request.high_watermark = request.high_watermark.min(first_held);
+        self.reader.plan_compaction(&rules, &request).dirty_bytes > slack
     }
 
     /// The request for a run that no user has asked for, still without memory for keys.

@@ -32,6 +32,8 @@ pub struct UploadFacts {
     pub uploadable_bytes: u64,
     /// The size of all records from the remote end on.
     pub backlog_bytes: u64,
+    /// See [`Partition::slack_bytes`].
+    pub slack_bytes: u64,
 }
 
 impl UploadFacts {
@@ -59,6 +61,7 @@ impl UploadFacts {
             high_watermark: led.partition.high_watermark(),
             uploadable_bytes: 0,
             backlog_bytes: 0,
+            slack_bytes: led.partition.slack_bytes(),
         })
     }
 }

@@ -188,11 +188,12 @@ impl PartitionUploads {
             return Some(0);
         }
         let built: u64 = self.uploads.iter().map(|upload| upload.object.batch_bytes).sum();
-        let pending =
-            usize::try_from(facts.uploadable_bytes.saturating_sub(built)).unwrap_or(usize::MAX);
+        let pending = facts.uploadable_bytes.saturating_sub(built);
+        let is_urgent = pending > facts.slack_bytes;
+        let pending = usize::try_from(pending).unwrap_or(usize::MAX);
         let has_waited =
             self.arrivals.time_of(next).is_none_or(|it| now.since(it) >= options.delay);
-        let is_due = pending >= options.limits.bytes_max || has_waited;
+        let is_due = pending >= options.limits.bytes_max || has_waited || is_urgent;
         (facts.is_enabled && next < facts.uploadable_end && is_due)
             .then(|| pending.min(options.limits.bytes_max))
     }
