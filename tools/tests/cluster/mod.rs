@@ -44,6 +44,8 @@
 //! - `copy`: A copy of a broker's folder becomes a new cluster beside the running original.
 //! - `tiering`: Tiered topics keep their history through elections, moves, a recovery and a full
 //!   disk, and leave no needless object in the store.
+//! - `stop_table`: Each kind of topic goes on under each kind of stop if it fits, and resumes after
+//!   the hint otherwise.
 //! - `trash`: A topic is deleted under load, and restored after the kill of a leader. No record is
 //!   lost, and its group and its queue continue.
 //! - `standby`: Three brokers follow a source while brokers and copiers are killed, and take over
@@ -59,7 +61,7 @@
 
 mod backup;
 mod bad_network;
-mod brokers;
+pub mod brokers;
 mod chaos;
 mod checking;
 mod clocks;
@@ -76,7 +78,7 @@ mod feed;
 mod floods;
 mod forming;
 mod growing;
-mod keys;
+pub mod keys;
 mod kubernetes;
 mod leaders;
 mod log_level;
@@ -94,6 +96,7 @@ mod sick;
 mod small_installation;
 mod source;
 mod standby;
+mod stop_table;
 mod stored;
 mod tiering;
 mod trash;

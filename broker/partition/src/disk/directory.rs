@@ -45,6 +45,8 @@ pub struct Directory {
     is_unconfirmed: AtomicBool,
     /// Whether the new copy of a damaged log may wait for its compaction.
     pub(crate) has_new_copies: AtomicBool,
+    /// Whether a log under pressure cannot wait for the next round of compaction.
+    pub(crate) wants_compaction: AtomicBool,
     /// Whether the local retention of tiered partitions waits for a check of their objects.
     pub(crate) awaits_object_checks: AtomicBool,
     /// Not set where no coordinator runs, so that no queue exists.
@@ -72,6 +74,7 @@ impl Directory {
             fault_log: LogRateLimiter::default(),
             is_unconfirmed: AtomicBool::new(false),
             has_new_copies: AtomicBool::new(false),
+            wants_compaction: AtomicBool::new(false),
             awaits_object_checks: AtomicBool::new(false),
             queue_holds: OnceLock::new(),
             ticks: TickList::default(),
@@ -100,8 +103,8 @@ impl Directory {
         &self.dir
     }
 
-    /// An *unconfirmed* directory was empty at a start that lacked a disk. It may be the mount point
-    /// of that disk, so only an operator's order gives it a replica.
+    /// An *unconfirmed* directory was empty at a start that lacked a disk. It may be the mount
+    /// point of that disk, so only an operator's order gives it a replica.
     pub fn is_unconfirmed(&self) -> bool {
         self.is_unconfirmed.load(Ordering::Acquire)
     }
