@@ -164,8 +164,8 @@ impl DiskUsage {
     /// The share above which a disk is relieved, and takes no replica at all.
     pub const FULL_PERCENT: u8 = DISK_FULL_PERCENT;
 
-    /// The share at which an ordered copy pauses. The gap to [`Self::FULL_PERCENT`] lets an accepted
-    /// copy end although logs have grown or preallocated meanwhile.
+    /// The share at which an ordered copy pauses. The gap to [`Self::FULL_PERCENT`] lets an
+    /// accepted copy end although logs have grown or preallocated meanwhile.
     pub(crate) const PAUSE_PERCENT: u8 = 90;
 
     /// The share up to which a disk takes replicas that could stay where they are. The gap to
