@@ -6,6 +6,7 @@
 
 mod consumers;
 mod content;
+pub mod kafka;
 mod progress;
 pub mod topic;
 mod writer;

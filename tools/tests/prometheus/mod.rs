@@ -2,14 +2,16 @@
 //!
 //! Results of PromQL queries must match the counts of the load. `promtool` checks the format of the
 //! metrics and tests every alert. Queries of the dashboard and of the alerts may only use existing
-//! metrics and labels. The table of the alerts in `docs/operating/alerts.md` must be complete. The
-//! kinds in the list of problems must match the alerts.
+//! metrics and labels, and must have values with only Kafka's clients. The table of the alerts in
+//! `docs/operating/alerts.md` must be complete. The kinds in the list of problems must match the
+//! alerts.
 //!
 //! `scripts/debian-package.sh` provides Prometheus.
 
 mod commands;
 mod documents;
 mod group;
+mod kafka_load;
 mod problems;
 mod promql;
 pub mod queries;

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::json;
 use thalweg_harness::run;
 
 use super::queries::of_alerts;
@@ -81,4 +82,54 @@ fn late_alert_fails_its_test() {
     let (code, said) = test_alert(&alerts, "ThalwegTaskPanicked");
     assert_ne!(code, 0, "{said}");
     assert!(said.contains("ThalwegTaskPanicked rings"), "{said}");
+}
+
+/// Demands that only this alert fires, and once, after an hour in which three brokers have these
+/// metrics, with their labels and values.
+fn assert_only_alert(series: &[(&str, &str, &str)], alert: &str) {
+    let input = |broker| {
+        series.iter().map(move |(metric, labels, values)| {
+            // Only one disk has the stop, which halts the growth on all.
+            let values = if *metric == "space_stops" && broker > 1 { "0x60" } else { values };
+            let series = format!("thalweg_{metric}{{job='thalweg',instance='{broker}',{labels}}}");
+            json!({ "series": series, "values": values })
+        })
+    };
+    let expected = format!("{{alertname='{alert}'}}");
+    let test = json!({
+        "interval": "1m",
+        "input_series": (1..=3).flat_map(input).collect::<Vec<_>>(),
+        "promql_expr_test": [{
+            "expr": "count by (alertname) (ALERTS{alertstate='firing'})",
+            "eval_time": "1h",
+            "exp_samples": [{ "labels": expected, "value": 1 }],
+        }],
+    });
+    let folder = tempfile::tempdir().unwrap();
+    let file = json!({ "rule_files": ["alerts.yml"], "tests": [test] });
+    fs::write(folder.path().join("alerts.yml"), read("alerts.yml")).unwrap();
+    fs::write(folder.path().join("test.yml"), file.to_string()).unwrap();
+    let (code, said) = promtool(folder.path(), &["test", "rules", "test.yml"]);
+    assert_eq!(code, 0, "{said}");
+}
+
+#[test]
+#[ignore = "needs Prometheus"]
+fn one_stop_raises_one_alert() {
+    const DISK: &str = "directory='/data'";
+    let stop = [
+        ("space_stops", DISK, "1x60"),
+        ("requests_total", "request='Produce'", "0+100x60"),
+        ("request_errors_total", "request='Produce',code='StorageFull'", "0+90x60"),
+    ];
+    let flood = [
+        ("log_directory_size_bytes", DISK, "100x60"),
+        ("log_directory_free_bytes", DISK, "8x60"),
+        ("log_directory_free_min_bytes", DISK, "1x60"),
+        ("log_directory_full_in_seconds", DISK, "600x60"),
+        ("balancer_obstacles", "", "1x60"),
+    ];
+    let limit = [("space_limit_ratio", "directory='/data',pattern='a.*'", "1.01x60")];
+    assert_only_alert(&[&stop[..], &flood].concat(), "ThalwegTopicStopped");
+    assert_only_alert(&[&stop[..], &limit].concat(), "ThalwegTopicStopped");
 }

@@ -8,7 +8,7 @@ use thalweg_harness::{Broker, run, until};
 use thalweg_test::history::{Journal, assert_none, check_strictly};
 
 use super::group::StalledGroup;
-use super::queries::{of_alerts, of_dashboard};
+use super::queries::of_alerts;
 use super::server::Prometheus;
 use super::{program, say};
 use crate::load::{Content, Finished, Load, Writer, WriterPace, identify_noise, noise, partitions};
@@ -25,7 +25,7 @@ async fn prometheus_agrees_with_clients() {
     let often = ["groups.lag_interval_ms=200ms", "storage.compaction_check_interval_ms=200ms"];
     let mut broker = Broker::start_set(&folder.path().join("data"), &often, &[]);
     let target = broker.http.trim_start_matches("http://").to_owned();
-    let prometheus = Prometheus::start(&target).await;
+    let prometheus = Prometheus::start(&[&target]).await;
     // A separate client, whose connections close before the others.
     connect(&broker).admin().create_topic(NewTopic::new("load").partitions(3)).await.unwrap();
     let client = connect(&broker);
@@ -38,7 +38,6 @@ async fn prometheus_agrees_with_clients() {
     until("Prometheus scrapes", || prometheus.value(scraped) >= Some(SCRAPES_MIN)).await;
     rates_are_seen(&prometheus).await;
     group.is_behind(&prometheus, 12).await;
-    every_query_of_the_dashboard_is_answered(&prometheus).await;
     promtool_accepts(&broker.get("/metrics").1);
     let Finished { journal, counts } = load.finish().await;
     group.leave(&prometheus).await;
@@ -99,30 +98,6 @@ async fn rates_are_seen(prometheus: &Prometheus) {
         "sum(rate(thalweg_request_phase_seconds_sum{phase=\"sending\",request=\"fetch\"}[5s]))",
     ] {
         until(query, || prometheus.value(query).is_some_and(|rate| rate > 0.0)).await;
-    }
-}
-
-/// All queries are valid, and return at least one series.
-async fn every_query_of_the_dashboard_is_answered(prometheus: &Prometheus) {
-    let queries = of_dashboard();
-    assert!(queries.len() > 40, "the dashboard's queries were not found: {}", queries.len());
-    for query in queries {
-        let asked = query.replace("$__rate_interval", "5s").replace("$instance", ".*");
-        let answered = || !prometheus.query(&asked).is_empty();
-        // This broker has no replication lag, certificate or queue, and error counters only exist
-        // after an error.
-        let may_be_empty = [
-            "changes(",
-            "_replication_lag_",
-            "_certificate_",
-            "thalweg_queue_records",
-            "thalweg_queue_dead_jobs",
-            "thalweg_queue_lost_jobs",
-            "thalweg_queue_oldest_due_seconds",
-            "thalweg_queue_limited_records",
-            "_errors_total",
-        ];
-        until(&query, || answered() || may_be_empty.iter().any(|it| query.contains(it))).await;
     }
 }
 

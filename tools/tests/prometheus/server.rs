@@ -19,15 +19,17 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Scrapes `target` five times a second.
-    pub async fn start(target: &str) -> Self {
+    /// Scrapes these addresses five times a second.
+    pub async fn start(targets: &[&str]) -> Self {
+        let targets = targets.join("\", \"");
         let program = program("prometheus");
         let folder = tempfile::tempdir().unwrap();
         // Replace only the address and the interval in our files.
         for file in ["prometheus.yml", "alerts.yml"] {
             let text = fs::read_to_string(project().join("config/prometheus").join(file)).unwrap();
-            let text =
-                text.replace("127.0.0.1:9644", target).replace("interval: 15s", "interval: 200ms");
+            let text = text
+                .replace("127.0.0.1:9644", &targets)
+                .replace("interval: 15s", "interval: 200ms");
             fs::write(folder.path().join(file), text).unwrap();
         }
         let port = ClosedPort::reserve();

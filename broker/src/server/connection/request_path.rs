@@ -53,7 +53,6 @@ impl Connection {
             usage.received(&incoming, self.arrived, &mut self.meter);
         }
         if self.is_abandoned(&mut incoming.work) {
-            tracing::debug!(client = %self.peer, "dropped a throttled write whose client has gone");
             return Ok(());
         }
         let kind = incoming.kind;

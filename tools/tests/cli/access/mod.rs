@@ -7,6 +7,7 @@ mod connecting;
 mod log_level;
 mod passwords;
 mod quotas;
+mod refusals;
 mod report;
 mod team_file;
 mod twenty_teams;
@@ -20,6 +21,7 @@ use std::process::Command;
 
 use tempfile::TempDir;
 use thalweg_harness::http::Http;
+use thalweg_harness::raw::Connection;
 use thalweg_harness::{Broker, Ran, run, thalweg};
 use thalweg_tls::client_config;
 use thalweg_tls::issuing::{Authority, always};
@@ -125,6 +127,12 @@ impl Secured {
     /// Adds a user with these roles.
     pub fn add(&self, user: &str, roles: &str) {
         self.run(&format!("user add {user} {roles} --settings-dir .")).good();
+    }
+
+    /// A connection in Kafka's protocol and without TLS, as a user that [`Self::add`] has added.
+    pub async fn kafka_as(&self, user: &str) -> Connection {
+        let password = std::fs::read_to_string(self.path(&format!("{user}.password"))).unwrap();
+        Connection::kafka_login(&self.broker.address, user, password.trim()).await
     }
 
     /// An HTTP client with TLS, and without a login.

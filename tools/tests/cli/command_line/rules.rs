@@ -33,3 +33,28 @@ fn upgrade_names_share_disks_while_it_is_off() {
     good(&broker, remedy);
     assert!(!notes().contains("share_disks"), "{}", notes());
 }
+
+#[test]
+fn rule_judges_only_the_settings_that_apply() {
+    let (_folder, broker) = broker();
+    let others =
+        "retention.bytes.max.a.*=1GiB local.retention.ms.max.a.*=1h delete.retention.ms.max.a.*=1h";
+    good(&broker, &format!("cluster set {RULE} {others}"));
+    let compact = "-c cleanup.policy=compact -c delete.retention.ms=1h";
+    good(&broker, &format!("topic create a.offsets {compact} -c retention.ms=-1"));
+    good(
+        &broker,
+        "topic create a.app-words-repartition -c cleanup.policy=delete -c retention.ms=-1",
+    );
+    good(&broker, "topic create a.events -c retention.ms=1d -c retention.bytes=1GiB");
+    assert!(!good(&broker, "cluster check --output json").contains("rule-broken"));
+
+    for (topic, policy, rule) in [
+        ("a.offsets", "compact,delete", "retention.bytes.max"),
+        ("a.offsets", "", "retention.bytes.max"),
+        ("a.events", "compact", "delete.retention.ms.max"),
+    ] {
+        let setting = format!("cleanup.policy={policy}");
+        broker.run(&["topic", "alter", topic, "--config", &setting, "--yes"]).failed(1, &[rule]);
+    }
+}

@@ -150,6 +150,8 @@ fn controller_listener_is_no_way_in_for_clients() {
 fn restriction_without_counterpart_stops_the_start() {
     for (line, expected) in [
         ("authorizer.class.name=org.example.Authorizer", "names a Java class"),
+        ("create.topic.policy.class.name=org.example.Checks", "rules for topics"),
+        ("alter.config.policy.class.name=org.example.Checks", "thalweg cluster set"),
         ("principal.builder.class=org.example.Builder", "names a Java class"),
         ("listener.name.external.plain.sasl.server.callback.handler.class=a.Ldap", "a Java class"),
         ("ssl.principal.mapping.rules=RULE:^CN=(.*?),.*$/$1/", "set tls.principal"),

@@ -130,8 +130,8 @@ impl<F: Fn(TopicId) -> Option<String>> ClientListing<F> {
             if used.is_none() && refusals.is_empty() {
                 return None;
             }
-            usage.written_bytes = used.map(|used| used.written_bytes).unwrap_or_default();
-            usage.read_bytes = used.map(|used| used.read_bytes).unwrap_or_default();
+            usage.written_bytes = used.map_or_default(|used| used.written_bytes);
+            usage.read_bytes = used.map_or_default(|used| used.read_bytes);
             usage.last_active = used.map_or(usage.last_active, |used| used.last_used);
         }
         topics.sort_by_cached_key(|used| {
