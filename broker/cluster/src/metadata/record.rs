@@ -143,7 +143,7 @@ macro_rules! kinds {
             fn decode_body(kind: u16, version: u16, body: Bytes) -> Result<Self, RecordError> {
                 let mut reader = Reader::new(body).in_version(version);
                 let (record, name) = match (kind, version) {
-                    $(($kind, $first $(| $later)*) => {
+                    $(($kind, _) if [$first $(, $later)*].contains(&version) => {
                         let record = $name::decode(&mut reader, stringify!($name));
                         (record.map(Self::$name), stringify!($name))
                     })*
