@@ -43,7 +43,7 @@ async fn member_that_joins_after_the_check_is_refused() {
     merge.check().await.unwrap();
     let member = accident.fixture.client().consumer().group("billing").subscribe([TOPIC]);
     let mut member = within(member.start_at(StartAt::Earliest).build()).await.unwrap();
-    within(member.next()).await.unwrap();
+    within(member.next()).await.unwrap().unwrap();
     assert_says(&merge.run().await.unwrap_err().into_text(), merge::ACTIVE_GROUP);
     drop(merge);
     within(member.close()).await.unwrap();
