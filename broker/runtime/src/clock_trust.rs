@@ -16,13 +16,14 @@
 //!     trusted     -> Jumped : the clock leaves the reference
 //!     Jumped      -> trusted: the clock returns to the reference
 //!     Jumped, Unconfirmed -> trusted: each step lasts 24 hours, or an operator confirms the clock
-//!     Unconfirmed -> LongStop: there is no other broker, and the stop seems longer than four days
+//!     Unconfirmed -> LongStop: there is no other broker, and the stop seems longer than a day
 //!     LongStop    -> trusted: the clock is corrected or confirmed, has waited, or a disk is full
 //! ```
 //!
 //! A single broker cannot tell a long stop from a clock that was set ahead during the stop. So it
-//! trusts the length of a night or a long weekend at once, that of a holiday after an hour of
-//! running, and any longer time after 24 hours of running.
+//! trusts the length of a night at once, that of a long weekend after ten minutes of running, that
+//! of a holiday after an hour, and any longer time after 24 hours. Short runs add up, and the
+//! longest stop between them decides the wait.
 //!
 //! | state | things expire by |
 //! |---|---|
@@ -67,13 +68,19 @@ const STORED_WAIT_STEP: Duration = Duration::from_mins(1);
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1_000;
 
-/// The longest stop that needs no witness: a long weekend.
-const SHORT_STOP_MS_MAX: i64 = 4 * DAY_MS;
+/// The longest stop that needs no witness.
+const SHORT_STOP_MS_MAX: i64 = DAY_MS;
+
+/// The longest stop that counts as a weekend.
+const WEEKEND_MS_MAX: i64 = 4 * DAY_MS;
+
+/// The running time after which a weekend is trusted. NTP corrects a clock within minutes.
+const WEEKEND_WAIT: Duration = Duration::from_mins(10);
 
 /// The longest stop that counts as a holiday.
 const HOLIDAY_MS_MAX: i64 = 28 * DAY_MS;
 
-/// The running time after which a holiday is trusted. NTP corrects a clock within minutes.
+/// The running time after which a holiday is trusted.
 const HOLIDAY_WAIT: Duration = Duration::from_hours(1);
 
 /// Both clocks of this broker at one moment.
@@ -161,7 +168,8 @@ pub enum ClockDistrust {
     Differs { ahead_ms: i64, brokers: usize },
     /// The clock has left the reference, and too few brokers have answered since.
     Jumped { ahead_ms: i64 },
-    /// The clock has advanced by more than a long weekend while the broker was stopped.
+    /// The clock has advanced by more than a day while the broker was stopped. `ahead_ms` is the
+    /// longest of the stops that are not accepted yet.
     LongStop { ahead_ms: i64 },
 }
 
@@ -176,6 +184,11 @@ impl ClockDistrust {
         }
     }
 
+    /// Whether a weekend explains the clock. That is ordinary, so only expiry waits.
+    pub const fn is_weekend(self) -> bool {
+        matches!(self, Self::LongStop { ahead_ms } if ahead_ms < WEEKEND_MS_MAX)
+    }
+
     /// Whether a holiday explains the clock.
     pub const fn is_holiday(self) -> bool {
         matches!(self, Self::LongStop { ahead_ms } if ahead_ms <= HOLIDAY_MS_MAX)
@@ -183,7 +196,13 @@ impl ClockDistrust {
 
     /// The running time after which a clock that nobody contradicts is accepted.
     pub const fn wait(self) -> Duration {
-        if self.is_holiday() { HOLIDAY_WAIT } else { WAIT }
+        if self.is_weekend() {
+            WEEKEND_WAIT
+        } else if self.is_holiday() {
+            HOLIDAY_WAIT
+        } else {
+            WAIT
+        }
     }
 }
 
@@ -209,7 +228,7 @@ impl fmt::Display for ClockDistrust {
             ),
             Self::LongStop { ahead_ms } => write!(
                 f,
-                "the clock has advanced by {} days since this broker last ran",
+                "the clock has advanced by {} days while this broker was stopped",
                 ahead_ms / DAY_MS
             ),
         }
@@ -222,18 +241,27 @@ pub struct StoredClock {
     /// The reference when this was stored. The true time of the next start is not earlier.
     pub reference: TimestampMs,
     /// How far the wall clock was ahead of the reference; 0 without a jump. After a long stop it is
-    /// 0, too, so that the next start judges both stops together.
+    /// 0, too, and `stops` has that number.
     pub jump_ms: i64,
     /// The part of the wait of the newest step, or of a long stop, that had passed.
     pub waited: Duration,
     /// The other steps that wait, the oldest first. Without them, they wait with the newest step.
     pub earlier_steps: Vec<StoredStep>,
+    pub stops: StoredStops,
+}
+
+/// The long stops that are not accepted yet; zeros without such a stop.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StoredStops {
+    pub total_ms: i64,
+    pub longest_ms: i64,
 }
 
 impl StoredClock {
     /// Whether `current` is worth a write to the disk.
     pub fn is_outdated_by(&self, current: &Self) -> bool {
         !is_small(current.jump_ms.saturating_sub(self.jump_ms))
+            || !is_small(current.stops.total_ms.saturating_sub(self.stops.total_ms))
             || !(-DIFFERENCE_MAX_MS..STORE_INTERVAL_MS)
                 .contains(&current.reference.since(self.reference))
             || current.waited.checked_sub(self.waited).is_none_or(|more| more >= STORED_WAIT_STEP)
@@ -288,6 +316,8 @@ pub(crate) struct ClockTrust {
     /// The running time since a stop whose length is not accepted yet. `None` if a jump ahead from
     /// before the stop still waits.
     since_stop: Option<Duration>,
+    /// The stops before the last one. They count only with `since_stop`.
+    earlier_stops: StoredStops,
     steps: Steps,
     observed: Monotonic,
 }
@@ -300,6 +330,7 @@ impl ClockTrust {
             dissent: None,
             downtime_ms_max: None,
             since_stop: None,
+            earlier_stops: StoredStops::default(),
             steps: Steps::default(),
             observed: sample.now,
         }
@@ -313,11 +344,12 @@ impl ClockTrust {
         let further_ms = self.jump_ms(sample).saturating_sub(stored.jump_ms);
         if stored.jump_ms <= 0 {
             self.downtime_ms_max = Some(SHORT_STOP_MS_MAX);
+            self.earlier_stops = stored.stops;
             self.since_stop =
                 Some(if stored.jump_ms == 0 { stored.waited } else { Duration::ZERO });
         } else if further_ms < 0 {
-            self.downtime_ms_max = Some(SHORT_STOP_MS_MAX.min(stored.jump_ms / 2));
-        } else if further_ms < SHORT_STOP_MS_MAX {
+            self.downtime_ms_max = Some(WEEKEND_MS_MAX.min(stored.jump_ms / 2));
+        } else if further_ms < WEEKEND_MS_MAX {
             // The jump stays untrusted, and the rest of the lead is the downtime.
             self.reference_ms = sample.offset_ms().saturating_sub(stored.jump_ms);
         }
@@ -333,13 +365,15 @@ impl ClockTrust {
         let newest = earlier_steps.pop();
         let reference = sample.wall.plus(jump_ms.saturating_neg());
         if let Some(waited) = self.waited_after_long_stop(sample) {
-            return StoredClock { reference, jump_ms: 0, waited, earlier_steps: Vec::new() };
+            let stops = StoredStops { total_ms: jump_ms, longest_ms: self.longest_stop_ms(sample) };
+            return StoredClock { reference, jump_ms: 0, waited, earlier_steps: Vec::new(), stops };
         }
         StoredClock {
             reference,
             jump_ms: if is_small(jump_ms) { 0 } else { jump_ms },
             waited: newest.map_or(Duration::ZERO, |step| step.waited),
             earlier_steps,
+            stops: StoredStops::default(),
         }
     }
 
@@ -351,10 +385,10 @@ impl ClockTrust {
         if self.witness == Witness::None {
             return Some(ClockDistrust::Unconfirmed);
         }
-        let ahead_ms = self.jump_ms(sample);
         if self.waited_after_long_stop(sample).is_some() {
-            return Some(ClockDistrust::LongStop { ahead_ms });
+            return Some(ClockDistrust::LongStop { ahead_ms: self.longest_stop_ms(sample) });
         }
+        let ahead_ms = self.jump_ms(sample);
         (!is_small(ahead_ms)).then_some(ClockDistrust::Jumped { ahead_ms })
     }
 
@@ -362,6 +396,13 @@ impl ClockTrust {
     fn waited_after_long_stop(&self, sample: ClockSample) -> Option<Duration> {
         let is_long = self.witness == Witness::Own && self.jump_ms(sample) >= SHORT_STOP_MS_MAX;
         self.since_stop.filter(|_| is_long)
+    }
+
+    /// A correction of the clock may have shortened the earlier stops.
+    fn longest_stop_ms(&self, sample: ClockSample) -> i64 {
+        let total_ms = self.jump_ms(sample);
+        let last_ms = total_ms.saturating_sub(self.earlier_stops.total_ms);
+        last_ms.max(self.earlier_stops.longest_ms).min(total_ms)
     }
 
     /// The latest time that all witnesses have reached; `None` during a pause.
@@ -408,7 +449,7 @@ impl ClockTrust {
     fn adopt_long_stop(&mut self, sample: ClockSample, waited: Duration) {
         self.since_stop = Some(waited);
         self.steps = Steps::default();
-        let stop = ClockDistrust::LongStop { ahead_ms: self.jump_ms(sample) };
+        let stop = ClockDistrust::LongStop { ahead_ms: self.longest_stop_ms(sample) };
         if waited >= stop.wait() {
             self.trust(sample.offset_ms(), Witness::Own);
         }

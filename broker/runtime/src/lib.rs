@@ -30,7 +30,7 @@ pub mod transport;
 pub use blocking::{block_here, run_blocking, run_blocking_unboxed};
 pub use clock::{Clock, ManualClock, Monotonic, SystemClock};
 pub use clock_trust::{
-    CLOCK_DIFFERENCE_MAX, ClockDistrust, PeerTime, PeerTimes, StoredClock, StoredStep,
+    CLOCK_DIFFERENCE_MAX, ClockDistrust, PeerTime, PeerTimes, StoredClock, StoredStep, StoredStops,
 };
 pub use future_set::FutureSet;
 pub use governor::{BackgroundWork, Governor, WorkSample, scale_by_time};

@@ -203,6 +203,7 @@ impl ClockWatch {
             let is_starting = shown.is_none() && clock.now().since(started) < START_MAX;
             let report = clock
                 .distrust()
+                .filter(|distrust| !distrust.is_weekend())
                 .filter(|distrust| !is_starting || *distrust != ClockDistrust::Unconfirmed)
                 .map(|distrust| Report { distrust, is_paused: clock.expiry_time().is_none() });
             self.show(report, shown);

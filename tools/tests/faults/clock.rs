@@ -104,11 +104,11 @@ fn jump_is_untrusted_through_a_restart_until_the_command() {
     assert_eq!(resumed.stdout, "broker 1 resumes its expiry by age\n");
     await_deletion(&broker);
 
-    // A weekend is no jump.
-    broker.run(&["topic", "alter", TOPIC, "--config", "retention.ms=1d"]).good();
+    // A night is no jump.
+    broker.run(&["topic", "alter", TOPIC, "--config", "retention.ms=13h"]).good();
     broker.run_with(&["produce", TOPIC], b"two\n").good();
     assert_eq!(broker.stop(), 0);
-    shim.shift_clock(MONTH + 64 * HOUR);
+    shim.shift_clock(MONTH + 16 * HOUR);
     await_deletion(&start());
 }
 
@@ -157,6 +157,35 @@ fn leap_during_a_stop_deletes_only_for_a_full_disk() {
         let left = records(&broker);
         left.is_empty().then_some(()).ok_or(left)
     });
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn weekend_waits_silently_and_weekly_runs_fail_no_check() {
+    let temp = tempfile::tempdir().unwrap();
+    let shim = Shim::build();
+    let variables = shim.variables();
+    let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let settings = ["storage.retention_check_interval_ms=50ms"];
+    let start = || Broker::start_set(&temp.path().join("data"), &settings, &variables);
+    let mut broker = start();
+    broker.run(&["topic", "create", TOPIC, "--config", "retention.ms=2d"]).good();
+    broker.run_with(&["produce", TOPIC], b"one\n").good();
+    broker.run(&["topic", "create", "witness", "--config", "retention.bytes=0"]).good();
+    for days in [3, 10, 17, 24, 31, 38] {
+        assert_eq!(broker.stop(), 0);
+        shim.shift_clock(days * 24 * HOUR);
+        broker = start();
+        broker.run_with(&["produce", "witness"], b"gone\n").good();
+        let removed = "thalweg_removed_segments_total";
+        broker.metrics_until("a deletion", |now| now.sum(removed, "") > 0.0);
+        assert_eq!(broker.run(&["consume", TOPIC]).good().stdout, "one\n");
+        until_blocking("only a week is named", || {
+            let checked = broker.run(&["cluster", "check", "--output", "json"]);
+            let is_right = checked.stdout.contains("expiry-delayed") == (days > 3);
+            (is_right && checked.code == 0).then_some(()).ok_or(checked.stdout)
+        });
+    }
 }
 
 #[test]

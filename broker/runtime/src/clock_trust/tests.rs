@@ -353,11 +353,11 @@ fn step_back_during_a_stop_gets_no_older_wait() {
 }
 
 #[test]
-fn suspension_weekend_and_drift_are_no_jumps() {
+fn suspension_night_and_drift_are_no_jumps() {
     let mut broker = Broker::single();
     broker.pass(MONTH);
     assert_eq!(broker.distrust(), None);
-    broker.restart(90 * HOUR, 0);
+    broker.restart(23 * HOUR, 0);
     for _ in 0..2_000 {
         assert_eq!(broker.distrust(), None);
         broker.error_ms += 5;
@@ -367,10 +367,12 @@ fn suspension_weekend_and_drift_are_no_jumps() {
 
 #[test]
 fn leap_during_a_stop_is_untrusted_until_it_is_corrected() {
-    for (ahead_ms, restarts) in [(5 * DAY_MS, false), (12 * MONTH, false), (12 * MONTH, true)] {
+    for (ahead_ms, restarts) in
+        [(3 * DAY_MS, false), (5 * DAY_MS, false), (12 * MONTH, false), (12 * MONTH, true)]
+    {
         let mut broker = Broker::single();
         broker.restart(HOUR, ahead_ms);
-        broker.pass(HOUR / 2);
+        broker.pass(HOUR / 12);
         assert_eq!(broker.distrust(), Some(LongStop { ahead_ms: ahead_ms + HOUR }));
         assert_eq!((broker.expiry_error_ms(), broker.stamp_error_ms()), (Some(-HOUR), ahead_ms));
         if restarts {
@@ -383,7 +385,7 @@ fn leap_during_a_stop_is_untrusted_until_it_is_corrected() {
 
 #[test]
 fn short_runs_add_up_to_the_wait_after_a_long_stop() {
-    for (stop_ms, runs) in [(14 * DAY_MS, 6), (12 * MONTH, 24 * 6)] {
+    for (stop_ms, runs) in [(2 * DAY_MS, 1), (14 * DAY_MS, 6), (12 * MONTH, 24 * 6)] {
         let mut broker = Broker::single();
         broker.restart(stop_ms, 0);
         for _ in 0..runs {
@@ -393,6 +395,17 @@ fn short_runs_add_up_to_the_wait_after_a_long_stop() {
         }
         assert_eq!((broker.distrust(), broker.expiry_error_ms()), (None, Some(0)));
     }
+}
+
+#[test]
+fn longest_stop_decides_the_wait() {
+    let mut broker = Broker::single();
+    for _ in 0..12 {
+        broker.restart(7 * DAY_MS, 0);
+        assert_eq!(broker.distrust(), Some(LongStop { ahead_ms: 7 * DAY_MS }));
+        broker.pass(HOUR / 12);
+    }
+    assert_eq!((broker.distrust(), broker.expiry_error_ms()), (None, Some(0)));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use thalweg_cluster::MAINTENANCE_SINCE;
 use thalweg_protocol::TimestampMs;
-use thalweg_runtime::{StoredClock, StoredStep};
+use thalweg_runtime::{StoredClock, StoredStep, StoredStops};
 use thalweg_safeguards::MutexExt;
 use thalweg_storage::LogDir;
 use thalweg_storage::checkpoint::{self, CheckpointError, CheckpointFormat};
@@ -58,11 +58,15 @@ impl ClockFile {
     }
 }
 
-/// Version 1 lacks the earlier steps. Earlier releases read no other version.
+/// Version 1 lacks the earlier steps, and the stops, which take their place if there is no jump.
+/// Earlier releases read no other version.
 fn encode(clock: &StoredClock, metadata_version: u16) -> (CheckpointFormat, Vec<u8>) {
     let mut steps = vec![StoredStep { jump_ms: clock.jump_ms, waited: clock.waited }];
     if metadata_version >= MAINTENANCE_SINCE {
         steps.extend(&clock.earlier_steps);
+        let StoredStops { total_ms, longest_ms } = clock.stops;
+        let waited = Duration::from_millis(longest_ms.unsigned_abs());
+        steps.extend((total_ms > 0).then_some(StoredStep { jump_ms: total_ms, waited }));
     }
     let mut content = clock.reference.get().to_be_bytes().to_vec();
     for step in &steps {
@@ -77,11 +81,19 @@ fn decode(content: &[u8]) -> Option<StoredClock> {
     let ([reference, steps @ ..], []) = content.as_chunks::<8>() else { return None };
     let ([newest, earlier @ ..], []) = steps.as_chunks::<2>() else { return None };
     let StoredStep { jump_ms, waited } = decode_step(newest)?;
+    let (earlier, stops) = match earlier {
+        [[total, longest]] if jump_ms == 0 => {
+            let [total_ms, longest_ms] = [*total, *longest].map(i64::from_be_bytes);
+            (&earlier[..0], StoredStops { total_ms, longest_ms })
+        }
+        _ => (earlier, StoredStops::default()),
+    };
     Some(StoredClock {
         reference: TimestampMs::new(i64::from_be_bytes(*reference)),
         jump_ms,
         waited,
         earlier_steps: earlier.iter().map(decode_step).collect::<Option<_>>()?,
+        stops,
     })
 }
 
@@ -114,6 +126,7 @@ mod tests {
             jump_ms: -3_600_000,
             waited: Duration::from_mins(10),
             earlier_steps: Vec::new(),
+            stops: StoredStops::default(),
         };
         let earlier = StoredStep { jump_ms: -60_000, waited: Duration::from_hours(2) };
         let two_steps = StoredClock { earlier_steps: vec![earlier], ..one_step };
@@ -123,6 +136,9 @@ mod tests {
             check_golden("clock-steps.checkpoint", &two_steps, MAINTENANCE_SINCE),
             two_steps
         );
+        let stops = StoredStops { total_ms: 1_209_600_000, longest_ms: 604_800_000 };
+        let stopped = StoredClock { jump_ms: 0, stops, ..one_step };
+        assert_eq!(check_golden("clock-stops.checkpoint", &stopped, MAINTENANCE_SINCE), stopped);
         assert_eq!(decode(&[0; 25]), None);
         assert_eq!(decode(&[0; 32]), None);
     }
