@@ -27,7 +27,12 @@ impl Days {
     }
 
     fn start_broker(folder: &TempDir) -> Broker {
+        Self::start_broker_with(folder, &[])
+    }
+
+    fn start_broker_with(folder: &TempDir, more: &[&str]) -> Broker {
         let settings = ["groups.offsets_partitions=2", "storage.retention_check_interval_ms=100"];
+        let settings = [&settings, more].concat();
         let machine = [("STAGED_MACHINE", folder.path().to_str().unwrap())];
         Broker::start_set(&folder.path().join("data"), &settings, &machine)
     }
@@ -105,6 +110,21 @@ fn restart_deletes_no_job() {
     days.broker = Days::start_broker(&days.folder);
     days.pass_retention();
     assert_eq!(work(&days.broker, 1), "waiting");
+}
+
+#[test]
+fn start_with_a_longer_retention_deletes_no_job() {
+    let mut days = Days::start("");
+    days.publish("", "a:waiting\n");
+    days.pass_retention();
+    assert_eq!(days.broker.stop(), 0);
+    days.broker = Days::start_broker_with(&days.folder, &["topic_defaults.retention.ms=8d"]);
+    days.pass_retention();
+    assert_eq!(days.records("jobs"), "waiting\n");
+    let checked = run(&days.broker, "cluster check").stdout;
+    assert!(checked.contains("only these seven days wait for the jobs"), "{checked}");
+    run(&days.broker, "cluster set --reset topic_defaults.retention.ms --yes").good();
+    days.await_records("jobs", "");
 }
 
 #[test]
