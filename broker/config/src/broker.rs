@@ -192,6 +192,9 @@ settings! {
         /// A data folder that is deleted with the broker's container, unless the operator has
         /// accepted that.
         folder_without_volume: Option<PathBuf>,
+        /// The refusal of a default for topics that looks like seconds, unless it is given under
+        /// Kafka's name.
+        default_in_seconds: Option<String>,
         /// The name of the release that the broker reports to the cluster, if the program knows
         /// more than the version of this library, such as its commit.
         release: Option<String>,

@@ -18,8 +18,9 @@ impl LikelySeconds {
     /// Checks a setting of a topic or a broker. A value with a unit is always meant as it is.
     ///
     /// Whole hours in seconds are rarely a multiple of half a minute in milliseconds: only 25 hours
-    /// and their multiples are both. Records are rarely kept for less than a minute, but 1, 10 and
-    /// 100 are the usual ways to write "as briefly as possible".
+    /// and their multiples are both. Of those, whole days in seconds pass only if they are whole
+    /// hours in milliseconds. Records are rarely kept for less than a minute, but 1, 10 and 100 are
+    /// the usual ways to write "as briefly as possible".
     pub fn find(key: &str, value: &str) -> Option<Self> {
         const HOUR_IN_SECONDS: u64 = 3_600;
         const MINUTE_IN_MS: u64 = 60_000;
@@ -28,10 +29,12 @@ impl LikelySeconds {
         let is_in_ms = key.split(['.', '_']).any(|word| word == "ms");
         let is_hours =
             number.is_multiple_of(HOUR_IN_SECONDS) && !number.is_multiple_of(MINUTE_IN_MS / 2);
+        let is_days = number.is_multiple_of(24 * HOUR_IN_SECONDS)
+            && !number.is_multiple_of(60 * MINUTE_IN_MS);
         let keeps_records = KEEPS_RECORDS.iter().any(|name| key.ends_with(name));
         let is_round = number.is_multiple_of(1_000) || [1, 10, 100].contains(&number);
         let is_short = keeps_records && number < MINUTE_IN_MS && !is_round;
-        (is_in_ms && number > 0 && (is_hours || is_short))
+        (is_in_ms && number > 0 && (is_hours || is_days || is_short))
             .then(|| Self { key: key.to_owned(), number })
     }
 
@@ -77,6 +80,11 @@ mod tests {
         for (key, value, is_likely) in [
             ("retention.ms", "604800", true),
             ("retention.ms", "2592000", true),
+            ("retention.ms", "315360000", true),
+            ("retention.ms", "157680000", true),
+            ("retention.ms", "8640000", true),
+            ("retention.ms", "86400000", false),
+            ("retention.ms", "5400000", false),
             ("segment.ms", "3600", true),
             ("topic_defaults.segment.ms", "86400", true),
             ("groups.offsets_retention_ms", " 604800 ", true),

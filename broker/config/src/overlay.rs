@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use thalweg_units::ByteSize;
 
 use super::broker::{BrokerConfig, LogConfig, TOPIC_DEFAULTS, is_setting, keys};
+use super::defaults::Defaults;
 use super::error::{ConfigError, ConfigErrors, SettingOrigin};
 use super::kafka::{self, HostFacts, KafkaSettings};
 use super::likely_seconds::LikelySeconds;
@@ -356,7 +357,13 @@ impl BrokerConfig {
             budgets::fit(&mut config, limit, is_set);
         }
         budgets::grow(&mut config, cores, memory_limit, is_set);
-        config.warnings.extend(likely_seconds(&settings));
+        for (setting, found) in likely_seconds(&settings) {
+            let origin = &setting.origin;
+            config.warnings.push(format!("{origin}: {found}"));
+            if is_own_default_with_unit(setting) {
+                config.default_in_seconds = Some(format!("{origin}: {}", found.refusal()));
+            }
+        }
         if errors.is_empty() {
             errors.extend(validate::broker(&config).into_iter().map(ConfigError::Together));
         }
@@ -425,19 +432,26 @@ fn has_password(key: &str, raw: &Raw) -> bool {
     }
 }
 
-/// Warns of times without a unit that are probably in seconds. Of several values for a setting,
+/// Finds times without a unit that are probably in seconds. Of several values for a setting,
 /// only the last one applies.
-fn likely_seconds(settings: &[SourceSetting]) -> Vec<String> {
+fn likely_seconds(settings: &[SourceSetting]) -> Vec<(&SourceSetting, LikelySeconds)> {
     let applied = settings.iter().enumerate().filter(|(index, setting)| {
         settings.iter().skip(index + 1).all(|later| later.key != setting.key)
     });
-    let likely = applied.filter_map(|(_, SourceSetting { key, raw, origin, alias })| {
+    let likely = applied.filter_map(|(_, setting)| {
+        let SourceSetting { key, raw, alias, .. } = setting;
         let value = raw.integer().map(|number| number.to_string());
         let value = value.or_else(|| raw.text().map(str::to_owned))?;
         let found = LikelySeconds::find(alias.as_ref().unwrap_or(key), &value)?;
-        Some(format!("{origin}: {found}"))
+        Some((setting, found))
     });
     likely.collect()
+}
+
+/// Whether a default for topics is given under our name, and takes a unit.
+fn is_own_default_with_unit(setting: &SourceSetting) -> bool {
+    let is_known = |key: &str| TOPIC_KEYS.iter().any(|known| known.name == key);
+    setting.alias.is_none() && Defaults::topic_key(&setting.key).is_some_and(is_known)
 }
 
 fn explain(setting: &SourceSetting, refused: Refused) -> ConfigError {

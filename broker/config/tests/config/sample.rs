@@ -114,6 +114,7 @@ fn uncommented_sample_equals_the_defaults() {
             "is_opened_as_in_kafka",
             "has_kafka_settings",
             "folder_without_volume",
+            "default_in_seconds",
             "release",
             "memory_limit",
             "is_temporary",

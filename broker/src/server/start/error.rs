@@ -53,6 +53,8 @@ pub enum StartError {
         .0.display()
     )]
     NoVolume(PathBuf),
+    #[error("{0}")]
+    DefaultInSeconds(String),
     #[error(transparent)]
     Directory(#[from] OpenDirError),
     #[error(
@@ -88,7 +90,7 @@ pub enum StartError {
 impl StartError {
     /// Whether the settings lack a decision, so that another start with them would fail, too.
     pub const fn needs_decision(&self) -> bool {
-        matches!(self, Self::OpenByOmission(_) | Self::NoVolume(_))
+        matches!(self, Self::OpenByOmission(_) | Self::NoVolume(_) | Self::DefaultInSeconds(_))
     }
 
     /// Whether another process uses one of the ports or folders, so that the broker could start

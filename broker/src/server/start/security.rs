@@ -65,14 +65,18 @@ pub(super) fn restrict_folders(config: &BrokerConfig) {
     }
 }
 
-/// Refuses to form a cluster that is open to the network, or ends with its container, only because
-/// a setting is missing. Existing clusters, and the brokers that join them, are not checked.
+/// Refuses to form a cluster that is open to the network, ends with its container, or deletes
+/// records early, only because a setting or its unit is missing. Existing clusters, and the brokers
+/// that join them, are not checked.
 pub(super) fn check_new_cluster(listening: &Listening) -> Result<(), StartError> {
     let Listening { config, sockets, http_address, registry_address, .. } = listening;
     let listeners: Vec<_> = sockets.iter().map(|(_, bound)| *bound).collect();
     let http = http_address.iter().chain(registry_address).copied();
     if let Some(address) = config.open_by_omission(&listeners, http) {
         return Err(StartError::OpenByOmission(address));
+    }
+    if let Some(refusal) = &config.default_in_seconds {
+        return Err(StartError::DefaultInSeconds(refusal.clone()));
     }
     match &config.folder_without_volume {
         Some(folder) if !config.has_kafka_settings => Err(StartError::NoVolume(folder.clone())),

@@ -35,13 +35,19 @@ fn all_invalid_settings_are_named() {
         .failed(2, &["THALWEG_NODE_IDD", "node_id"]);
 }
 
-/// The broker applies the values, as Kafka does: its log must say that records are deleted after
-/// minutes.
+/// An existing cluster applies the values, as Kafka does: its log must say that records are deleted
+/// after minutes.
 #[test]
-fn seconds_instead_of_milliseconds_are_logged() {
+fn seconds_instead_of_milliseconds_are_refused_or_logged() {
     let folder = tempfile::tempdir().unwrap();
     let settings = ["topic_defaults.retention.ms=604800"];
-    let broker = Broker::start_set(&folder.path().join("data"), &settings, &[]);
+    let data = folder.path().join("data");
+    let mut first = thalweg();
+    process::serve(&mut first, &data, process::ANY_PORT, "off", &settings);
+    run(&mut first, b"").failed(2, &["7d if you mean seconds, or 604800ms"]);
+    assert_eq!(Broker::start_set(&data, &["topic_defaults.retention.ms=604800ms"], &[]).stop(), 0);
+
+    let broker = Broker::start_set(&data, &settings, &[]);
     broker.log_until("topic_defaults.retention.ms=604800 is in milliseconds, about 10 min");
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let builder = thalweg_client::Client::builder().bootstrap(&broker.address);
