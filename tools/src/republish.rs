@@ -35,7 +35,8 @@ pub(crate) struct RepublishArgs {
     #[arg(long)]
     as_jobs: bool,
 
-    /// Publish the copies even if their schema ids name other schemas in that topic
+    /// Publish the copies even if their schema ids name other schemas in that topic, or if they
+    /// may override newer values in a compacted topic
     #[arg(long)]
     yes: bool,
 

@@ -100,8 +100,8 @@ pub(crate) struct ProduceArgs {
     #[arg(long)]
     keep_partitions: bool,
 
-    /// Publish records without a schema although the topic has a subject, and copies whose schema
-    /// ids name other schemas here, or that may override newer values in a compacted topic
+    /// Publish records without a schema although the topic has a subject, copies whose schema ids
+    /// name other schemas here, and records that override or miss keys of a compacted topic
     #[arg(long)]
     yes: bool,
 

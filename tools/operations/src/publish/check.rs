@@ -7,9 +7,8 @@ use thalweg_protocol::batch::HEADER_BYTES;
 use thalweg_protocol::codec::varint;
 
 use super::draft::Draft;
-use super::json;
 use super::plain::PlainParts;
-use super::shape::{Format, LineFormat};
+use super::shape::LineFormat;
 use crate::remedy::PUBLISH_ANYWAY;
 use crate::topics::Demands;
 use crate::{Failure, FailureKind, values};
@@ -49,18 +48,17 @@ pub struct TopicRules {
     batch_bytes_max: usize,
     /// Whether the topic's validation stores invalid records.
     pub(super) counts_invalid: bool,
-    needs_keys: bool,
+    /// False also if the user may not describe the settings.
+    pub(super) is_compacted: bool,
     /// Whether the topic is compacted, and not known to be empty.
     pub(super) may_have_keys: bool,
-    /// Also true if the user may not describe the settings.
-    may_be_compacted: bool,
     refused_parts: PlainParts,
 }
 
 impl TopicRules {
     /// The size of a record that will be compressed is left to the broker.
     pub fn new(topic: &DescribedTopic, is_compressed: bool) -> Self {
-        let needs_keys = setting(topic, "cleanup.policy").contains("compact");
+        let is_compacted = setting(topic, "cleanup.policy").contains("compact");
         let is_empty =
             topic.partitions.iter().all(|log| log.error.is_none() && log.log_end <= log.log_start);
         Self {
@@ -69,9 +67,8 @@ impl TopicRules {
             counts_invalid: Demands::of(topic).is_some_and(|demands| !demands.rejects),
             is_replicated: topic.partitions.iter().any(|it| it.replicas.len() > 1),
             batch_bytes_max: if is_compressed { usize::MAX } else { batch_bytes_max(topic) },
-            needs_keys,
-            may_have_keys: needs_keys && !is_empty,
-            may_be_compacted: needs_keys || topic.configs.is_empty(),
+            is_compacted,
+            may_have_keys: is_compacted && !is_empty,
             refused_parts: PlainParts::refused_by(topic),
         }
     }
@@ -80,7 +77,7 @@ impl TopicRules {
     /// names or keeps is the only one: that is the way to delete an outdated copy of a key.
     pub(super) const fn routes_tombstones(&self, shape: &LineFormat) -> bool {
         let is_chosen = shape.partition.is_some() || shape.keeps_partitions;
-        self.may_be_compacted && self.partitions > 1 && !is_chosen
+        self.partitions > 1 && !is_chosen
     }
 
     /// Whether the topic's validation refuses a record whose `parts` name no schema.
@@ -88,11 +85,9 @@ impl TopicRules {
         self.refused_parts.overlaps(parts)
     }
 
-    /// Fails if the line is a copied record, and the topic may have newer records of the same keys.
-    pub(super) fn check_override(&self, shape: &LineFormat, line: &[u8]) -> Result<(), Failure> {
-        let overrides =
-            self.may_have_keys && shape.format == Format::Json && json::is_printed(line);
-        if !overrides || shape.is_confirmed {
+    /// Judges copies of values. Fails if the topic may have newer records of the same keys.
+    pub(super) fn check_override(&self, shape: &LineFormat) -> Result<(), Failure> {
+        if !self.may_have_keys || shape.is_confirmed {
             return Ok(());
         }
         let cause = format!(
@@ -141,7 +136,7 @@ impl TopicRules {
     /// Returns the size that a producer reserves for a batch with only this record.
     pub fn check(&self, shape: &LineFormat, draft: &Draft<'_>) -> Result<usize, Failure> {
         let topic = &shape.topic;
-        if self.needs_keys && draft.key.is_none() {
+        if self.is_compacted && draft.key.is_none() {
             return Err(Failure::new(
                 FailureKind::Invalid,
                 format!("the record has no key, and topic {topic} is compacted"),

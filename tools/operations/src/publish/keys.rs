@@ -3,7 +3,8 @@
 //! Compaction compares bytes within one partition, and keys that print alike may differ in their
 //! schema id or spelling. So each key is compared with a sample of the topic's keys, and the key
 //! of a tombstone is also looked up. Where keys may have schemas, an incomplete sample is named.
-//! These checks have a limited time; the [`TombstoneRouter`](super::TombstoneRouter) has none.
+//! Warnings have a limited time. The lookups for a refusal have none, but are made only where the
+//! sample or a named partition gives cause.
 
 use std::collections::{BTreeMap, HashSet};
 use std::hash::BuildHasher;
@@ -19,7 +20,9 @@ use super::check::TopicRules;
 use super::draft::Draft;
 use super::sample::{KeyEncoding, KeySample, KeySamples, SampledTopic};
 use super::shape::LineFormat;
+use super::tombstones::TombstoneRouter;
 use crate::clock::Started;
+use crate::remedy::PUBLISH_ANYWAY;
 use crate::{Failure, FailureKind, values};
 
 /// The time that searches may take in each `PERIOD`, and the wait for a sample.
@@ -38,6 +41,8 @@ const OTHER_ENCODING: &str = "in another encoding (schema id, schema header, or 
 const OTHER_PARTITION: &str = "in other partitions than this partitioner (murmur2) gives them";
 const ADVICE: &str = "copy the stored key and its partition, with key_base64 from `consume \
                       --format json`, or with \"Edit a copy\"";
+const MOVE_ADVICE: &str = "send a tombstone for the key first, which reaches all its partitions, \
+                           or name its partition";
 
 /// The warning if a single record may miss the key that it should replace or delete.
 pub async fn missed_key(
@@ -88,6 +93,9 @@ pub(super) struct KeyCheck {
     topic: SampledTopic,
     partition: Option<i32>,
     routes_tombstones: bool,
+    is_confirmed: bool,
+    /// Finds keys in other partitions. `None` for a single partition, and after a failure.
+    finder: Option<TombstoneRouter>,
     encodes_keys: bool,
     /// The header with the key's schema, if the options give it to every record.
     common_header: Option<String>,
@@ -99,6 +107,8 @@ pub(super) struct KeyCheck {
     named: NamedWarnings,
     /// Hashes of partition and key of the input's values, which a search may not see yet.
     sent: HashSet<u64>,
+    /// Hashes of the keys of the input's tombstones, likewise.
+    erased: HashSet<u64>,
     lookups: usize,
     time: SearchTime,
     /// A service that names no key schema waits only briefly, and is not told with each value
@@ -118,6 +128,8 @@ impl KeyCheck {
             },
             partition: shape.partition,
             routes_tombstones: rules.routes_tombstones(shape),
+            is_confirmed: shape.is_confirmed,
+            finder: (rules.partitions > 1).then(|| TombstoneRouter::new(client, shape, rules)),
             encodes_keys: shape.encoders.encodes_keys(),
             common_header: shape
                 .headers
@@ -128,6 +140,7 @@ impl KeyCheck {
             may_have_key_subject: false,
             named: NamedWarnings::default(),
             sent: HashSet::new(),
+            erased: HashSet::new(),
             lookups: 0,
             time: SearchTime::default(),
             is_plain_service: false,
@@ -160,7 +173,104 @@ impl KeyCheck {
         })
     }
 
-    /// Warns once. `kept` is the partition that the record keeps from its source.
+    fn encoding(&self, key: &[u8], draft: &Draft<'_>) -> KeyEncoding {
+        let has_header = self.common_header.is_some() || draft.header(KEY_SCHEMA_HEADER).is_some();
+        KeyEncoding::of(key, has_header, self.has_schema(draft))
+    }
+
+    const fn has_schema(&self, draft: &Draft<'_>) -> bool {
+        self.encodes_keys || draft.meanings.key.is_some()
+    }
+
+    /// The hash under which `sent` has a value of this key.
+    fn sent_hash(&self, key: &[u8], partition: i32) -> u64 {
+        self.sent.hasher().hash_one((partition, key))
+    }
+
+    fn partition_of(&self, key: &[u8], kept: Option<i32>) -> i32 {
+        let by_key = || partition_for_key(key, self.topic.partitions).get();
+        kept.or(self.partition).unwrap_or_else(by_key)
+    }
+
+    /// Fails if the record would leave a value of its key behind. `kept` is the partition that the
+    /// record keeps from its source.
+    pub(super) async fn refuse_miss(
+        &mut self,
+        draft: &Draft<'_>,
+        kept: Option<i32>,
+    ) -> Result<(), Failure> {
+        let Some(key) = draft.key.as_deref() else { return Ok(()) };
+        if self.sample.is_none() {
+            self.take_sample(draft.value.is_some() && self.is_plain_service).await;
+        }
+        let sample = self.sample.as_ref().and_then(|sample| sample.as_ref().ok());
+        let sample = sample.filter(|_| !self.is_confirmed);
+        if draft.value.is_some() {
+            let is_placed_by_key = kept.or(self.partition).is_none();
+            if is_placed_by_key && sample.is_some_and(|sample| sample.has_misplaced_key) {
+                Box::pin(self.refuse_second_value(key)).await?;
+            }
+            return Ok(());
+        }
+        let is_foreign = sample.is_some_and(|it| !it.has_only(self.encoding(key, draft)));
+        let partition = self.partition_of(key, kept);
+        let hash = self.erased.hasher().hash_one(key);
+        if !self.erased.contains(&hash) && !self.sent.contains(&self.sent_hash(key, partition)) {
+            if self.partition.is_some()
+                && let Some(states) = Box::pin(self.states_if_elsewhere(key)).await
+            {
+                self.missed(&states, partition, false)?;
+            }
+            if is_foreign {
+                Box::pin(self.refuse_idle_tombstone(key)).await?;
+            }
+        }
+        if self.erased.len() < SENT_MAX {
+            self.erased.insert(hash);
+        }
+        Ok(())
+    }
+
+    async fn refuse_second_value(&mut self, key: &[u8]) -> Result<(), Failure> {
+        if self.erased.contains(&self.erased.hasher().hash_one(key)) {
+            return Ok(());
+        }
+        let own = self.partition_of(key, None);
+        let states = self.states_if_elsewhere(key).await.unwrap_or_default();
+        let missed = states.into_iter().filter(|(other, is_live)| *is_live && *other != own);
+        let missed: Vec<_> = missed.map(|(other, _)| (self.topic.name.as_str(), other)).collect();
+        if missed.is_empty() {
+            return Ok(());
+        }
+        let cause = format!(
+            "the record goes to partition {own}, so compaction would keep the old value of its key \
+             in {} for ever",
+            values::partitions(missed)
+        );
+        let failure = Failure::new(FailureKind::Conflict, cause);
+        Err(failure.with_hint(MOVE_ADVICE).with_hint(PUBLISH_ANYWAY))
+    }
+
+    /// For a topic that has keys in another encoding than the tombstone's.
+    async fn refuse_idle_tombstone(&self, key: &[u8]) -> Result<(), Failure> {
+        let effect = match self.states(key).await {
+            Ok(states) if states.values().any(|is_live| *is_live) => return Ok(()),
+            Ok(_) => "the tombstone deletes nothing".to_owned(),
+            Err(failure) => format!("the tombstone may delete nothing ({})", failure.into_text()),
+        };
+        let cause = format!("{effect}, and topic {} has keys {OTHER_ENCODING}", self.topic.name);
+        Err(Failure::new(FailureKind::Conflict, cause).with_hint(ADVICE).with_hint(PUBLISH_ANYWAY))
+    }
+
+    /// `None` if the key has had no value in another partition than its record gets, or if that
+    /// cannot be found out.
+    async fn states_if_elsewhere(&mut self, key: &[u8]) -> Option<KeyStates> {
+        let found = self.finder.as_mut()?.is_elsewhere(key).await;
+        self.finder.take_if(|_| found.is_err());
+        if found.ok()? { self.states(key).await.ok() } else { None }
+    }
+
+    /// Warns once.
     pub(super) async fn sample_warning(
         &mut self,
         draft: &Draft<'_>,
@@ -171,10 +281,9 @@ impl KeyCheck {
         if self.sample.is_none() {
             self.take_sample(is_optional).await;
         }
-        let has_schema = self.encodes_keys || draft.meanings.key.is_some();
-        let has_header = self.common_header.is_some() || draft.header(KEY_SCHEMA_HEADER).is_some();
-        let encoding = KeyEncoding::of(key, has_header, has_schema);
-        let may_use_schemas = has_schema || encoding.shows_schema() || self.may_have_key_subject;
+        let encoding = self.encoding(key, draft);
+        let may_use_schemas =
+            self.has_schema(draft) || encoding.shows_schema() || self.may_have_key_subject;
         let topic = &self.topic.name;
         let warning = match self.sample.as_ref()? {
             Ok(sample) => {
@@ -226,21 +335,19 @@ impl KeyCheck {
         draft: &Draft<'_>,
         kept: Option<i32>,
     ) -> Result<Option<String>, Failure> {
-        let Some(key) = draft.key.as_deref().filter(|_| !self.named.tombstone) else {
-            return Ok(None);
-        };
-        let by_key = || partition_for_key(key, self.topic.partitions).get();
-        let partition = kept.or(self.partition).unwrap_or_else(by_key);
-        let hash = self.sent.hasher().hash_one((partition, key));
+        let Some(key) = draft.key.as_deref() else { return Ok(None) };
+        let partition = self.partition_of(key, kept);
+        let hash = self.sent_hash(key, partition);
         if draft.value.is_some() && self.sent.len() < SENT_MAX {
             self.sent.insert(hash);
         }
-        if draft.value.is_some() || self.sent.contains(&hash) {
+        if draft.value.is_some() || self.named.tombstone || self.sent.contains(&hash) {
             return Ok(None);
         }
+        let is_routed = self.routes_tombstones && kept.is_none();
         let warning = match self.look_up(key).await {
-            Ok(states) => self.missed(&states, partition)?,
-            Err(_) if self.routes_tombstones => None,
+            Ok(states) => self.missed(&states, partition, is_routed)?,
+            Err(_) if is_routed => None,
             Err(cause) => Some(format!(
                 "it was not checked whether topic {} has this key: {cause}",
                 self.topic.name
@@ -250,10 +357,15 @@ impl KeyCheck {
         Ok(warning)
     }
 
-    /// Judges a tombstone for `partition`.
-    fn missed(&self, states: &KeyStates, partition: i32) -> Result<Option<String>, Failure> {
+    /// Judges a tombstone for `partition`. If it `is_routed`, it reaches the other partitions, too.
+    fn missed(
+        &self,
+        states: &KeyStates,
+        partition: i32,
+        is_routed: bool,
+    ) -> Result<Option<String>, Failure> {
         let topic = &self.topic.name;
-        let is_reached = |other: i32| self.routes_tombstones || other == partition;
+        let is_reached = |other: i32| is_routed || other == partition;
         let deletes = states.iter().any(|(other, is_live)| *is_live && is_reached(*other));
         let missed = states.iter().filter(|(other, is_live)| **is_live && !is_reached(**other));
         let missed: Vec<_> = missed.map(|(other, _)| (topic.as_str(), *other)).collect();
@@ -270,7 +382,7 @@ impl KeyCheck {
                 Ok(Some(text))
             };
         }
-        let place = if self.routes_tombstones {
+        let place = if is_routed {
             format!("topic {topic}")
         } else {
             format!("partition {partition} of topic {topic}")
@@ -315,7 +427,7 @@ impl KeyCheck {
 
     async fn states(&self, key: &[u8]) -> Result<KeyStates, Failure> {
         let builder = self.client.search(&self.topic.name, RecordFilter::new().key(key.to_vec()));
-        let mut search = builder.hits_max(u64::MAX).start().await?;
+        let mut search = builder.hits_max(u64::MAX).bytes_max(u64::MAX).start().await?;
         let mut states = KeyStates::new();
         while let Some(page) = search.next().await {
             let page = page?;

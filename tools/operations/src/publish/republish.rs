@@ -73,8 +73,9 @@ pub struct Republished {
 }
 
 /// Copies committed records with their bytes, headers and timestamps, each partition in the order
-/// of its offsets. A copy keeps its partition if both topics have as many partitions. Checks every
-/// record before it publishes the first.
+/// of its offsets. A copy keeps its partition if both topics have as many partitions, but a
+/// tombstone for a compacted topic goes to all partitions of its key. Checks every record before it
+/// publishes the first.
 pub fn republish<'a>(
     client: &'a Client,
     publisher: &'a Publisher,
@@ -105,9 +106,10 @@ async fn copy(
     };
     let mut schemas = SchemaCheck::new(client, &shape, rules);
     let decoder = Decoder::of_cluster(client.admin());
-    let kept =
-        |place: RecordAddress| (rules.partitions == source_partitions).then_some(place.partition);
-    let shape = LineFormat { keeps_partitions: rules.partitions == source_partitions, ..shape };
+    let kept = |record: &ConsumedRecord| {
+        let is_routed = rules.is_compacted && record.value.is_none();
+        (rules.partitions == source_partitions && !is_routed).then(|| record.partition.get())
+    };
     let mut copy_check = CopyCheck::new(client, &shape, rules);
     let mut warnings = Vec::new();
     let mut ranked = BTreeSet::new();
@@ -117,8 +119,11 @@ async fn copy(
             let record = read(place).await?;
             let mut draft = kind.draft(&record)?;
             rules.check(&shape, &draft)?;
+            if draft.value.is_some() {
+                rules.check_override(&shape)?;
+            }
             draft.meanings = Meanings::of(&Encoding::Text.decode(&decoder, &record).await);
-            for warning in copy_check.warnings(&draft, kept(place)).await? {
+            for warning in copy_check.warnings(&draft, kept(&record)).await? {
                 warnings.push(format!("{place}: {warning}"));
             }
             let of_schemas = schemas.check(&shape, &draft).await?;
@@ -132,10 +137,9 @@ async fn copy(
     }
     let mut copies = Vec::new();
     for (_, place) in ranked {
-        let partition = kept(place);
         let publish = async {
             let record = read(place).await?;
-            publisher.publish_one(client, target, partition, &kind.draft(&record)?).await
+            publisher.publish_one(client, target, kept(&record), &kind.draft(&record)?).await
         };
         let copy = publish.await.map_err(|failure| {
             let done = values::count(copies.len(), "record");

@@ -12,9 +12,10 @@ use thalweg_registry_client::{
 
 use super::check::TopicRules;
 use super::draft::Draft;
+use super::json;
 use super::keys::{KeyCheck, SearchTime};
 use super::sample::KeySamples;
-use super::shape::LineFormat;
+use super::shape::{Format, LineFormat};
 use crate::Failure;
 use crate::read::{ReadRequest, newest};
 
@@ -101,11 +102,12 @@ impl CopyCheck {
         draft: &Draft<'_>,
     ) -> Result<(), Failure> {
         let rules = self.rules.take_if(|_| draft.value.is_some());
-        rules.map_or(Ok(()), |rules| rules.check_override(shape, line))
+        let rules = rules.filter(|_| shape.format == Format::Json && json::is_printed(line));
+        rules.map_or(Ok(()), |rules| rules.check_override(shape))
     }
 
     /// Gives each kind of warning only once. `kept` is the partition that the record keeps. Fails
-    /// for a tombstone whose named partition is certainly wrong.
+    /// for a record that misses its key.
     pub async fn warnings(
         &mut self,
         draft: &Draft<'_>,
@@ -120,8 +122,9 @@ impl CopyCheck {
             ));
         }
         if let Some(keys) = &mut self.keys {
+            keys.refuse_miss(draft, kept).await?;
             if let Some(warning) = keys.tombstone_warning(draft, kept).await? {
-                warnings.push(format!("{warning}; later keys are not checked"));
+                warnings.push(format!("{warning}; later cases are not named"));
             }
             if let Some(warning) = keys.sample_warning(draft, kept).await {
                 warnings.push(format!("{warning}; later cases are not named"));

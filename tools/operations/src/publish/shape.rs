@@ -70,7 +70,7 @@ pub struct LineFormat {
     pub keeps_partitions: bool,
     pub encoders: Encoders,
     /// Whether the user accepts records that the topic's readers may misread or fail to decode, and
-    /// copies that override newer values.
+    /// records that override newer values or miss their keys.
     pub is_confirmed: bool,
 }
 

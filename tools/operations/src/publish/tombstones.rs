@@ -2,7 +2,8 @@
 //!
 //! Compaction works within one partition, and a key may be in any of them: clients differ in their
 //! partitioners, and topics gain partitions. So a tombstone goes to the partition that our
-//! partitioner gives it, and to each other partition that has a value of its key.
+//! partitioner gives it, and to each other partition that has a value of its key. That also
+//! holds without compaction, because readers may build a table, and compaction may be switched on.
 //!
 //! The first keys are searched one by one, with the brokers' key index. Once that has taken as long
 //! as reading the topic would, the topic is read once, and later only its new records.
@@ -15,7 +16,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use thalweg_client::{Client, Isolation, RecordFilter};
+use thalweg_client::{Client, ErrorCode, Isolation, RecordFilter};
 use thalweg_protocol::murmur2::partition_for_key;
 
 use super::check::TopicRules;
@@ -43,10 +44,24 @@ const ADVICE: &str = "a tombstone must reach each partition that has its key, an
 pub struct TombstoneRouter {
     client: Client,
     topic: String,
-    partitions: i32,
+    placement: Placement,
     /// False if the topic's records cannot miss a key, or the user has chosen a partition.
     is_needed: bool,
+    is_compacted: bool,
     method: LookupMethod,
+}
+
+/// Where the records of an input go.
+#[derive(Clone, Copy, Debug)]
+struct Placement {
+    partitions: i32,
+    named: Option<i32>,
+}
+
+impl Placement {
+    fn of(self, key: &[u8]) -> i32 {
+        self.named.unwrap_or_else(|| partition_for_key(key, self.partitions).get())
+    }
 }
 
 #[derive(Debug)]
@@ -59,7 +74,7 @@ enum LookupMethod {
     Read(MisplacedKeys),
 }
 
-/// The values that are in another partition than our partitioner gives them.
+/// The values that are in another partition than the input would give them.
 #[derive(Debug, Default)]
 struct MisplacedKeys {
     hasher: RandomState,
@@ -74,8 +89,12 @@ impl TombstoneRouter {
         Self {
             client: client.clone(),
             topic: shape.topic.clone(),
-            partitions: i32::try_from(rules.partitions).unwrap_or(i32::MAX),
+            placement: Placement {
+                partitions: i32::try_from(rules.partitions).unwrap_or(i32::MAX),
+                named: shape.partition,
+            },
             is_needed: rules.routes_tombstones(shape),
+            is_compacted: rules.is_compacted,
             method: LookupMethod::Search { time: Duration::ZERO, time_max: None },
         }
     }
@@ -93,20 +112,31 @@ impl TombstoneRouter {
     }
 
     /// The partitions that get the tombstone of this key; at least one. Fails unless all partitions
-    /// could be checked.
+    /// could be checked, or the user may only write to a topic that is not known to be compacted.
     pub fn partitions<'a>(
         &'a mut self,
         key: &'a [u8],
     ) -> BoxFuture<'a, Result<BTreeSet<i32>, Failure>> {
         Box::pin(async move {
-            let found = self.find(key).await;
+            let mut found = self.find(key).await;
+            let denial = FailureKind::Refused(ErrorCode::NotAuthorized);
+            if !self.is_compacted && found.as_ref().is_err_and(|it| it.kind() == denial) {
+                self.is_needed = false;
+                found = Ok(BTreeSet::new());
+            }
             let topic = &self.topic;
             let explain = |cause| format!("cannot find the key in topic {topic}: {cause}");
             let mut partitions = found.map_err(|it| it.map_text(explain).with_hint(ADVICE))?;
             // Also without a stored value: an earlier line may be on its way there.
-            partitions.insert(partition_for_key(key, self.partitions).get());
+            partitions.insert(self.placement.of(key));
             Ok(partitions)
         })
+    }
+
+    /// Whether the key has had a value outside of the partition to which its records go.
+    pub(super) async fn is_elsewhere(&mut self, key: &[u8]) -> Result<bool, Failure> {
+        let own = self.placement.of(key);
+        Ok(self.find(key).await?.into_iter().any(|partition| partition != own))
     }
 
     async fn find(&mut self, key: &[u8]) -> Result<BTreeSet<i32>, Failure> {
@@ -121,7 +151,7 @@ impl TombstoneRouter {
             }
         }
         if let LookupMethod::Read(keys) = &mut self.method {
-            if keys.is_current || keys.catch_up(&self.client, &self.topic, self.partitions).await? {
+            if keys.is_current || keys.catch_up(&self.client, &self.topic, self.placement).await? {
                 return Ok(keys.partitions_of(key));
             }
             let time_max = Some(Duration::MAX);
@@ -142,7 +172,7 @@ impl MisplacedKeys {
         &mut self,
         client: &Client,
         topic: &str,
-        partitions: i32,
+        placement: Placement,
     ) -> Result<bool, Failure> {
         let request = ReadRequest {
             start: Start::Resume(self.read_until.clone()),
@@ -158,7 +188,7 @@ impl MisplacedKeys {
             let Some(key) = record.key.as_deref().filter(|_| record.value.is_some()) else {
                 continue;
             };
-            if partition_for_key(key, partitions) != record.partition {
+            if placement.of(key) != record.partition.get() {
                 self.found.insert((self.hasher.hash_one(key), record.partition.get()));
             }
             if self.found.len() > MISPLACED_MAX {

@@ -70,6 +70,9 @@ fn named_partition_is_the_only_one_and_must_have_the_key() {
         feed(&broker, &format!("produce users --format key --partition {partition}"), "user-0")
     };
     erase(2).failed(1, &["misses the key in users:0, users:1"]);
+    let unknown_first = lines(1..30, "") + "user-0";
+    feed(&broker, "produce users --format key --partition 2", &unknown_first)
+        .failed(1, &["line 30", "misses the key in users:0, users:1"]);
     assert!(erase(0).good().stderr.contains("misses the key in users:1"));
     assert_eq!(live(&broker), ["1/user-0"]);
 }
@@ -87,4 +90,46 @@ fn tombstone_fails_if_its_key_cannot_be_looked_up() {
     erase("users").failed(1, &["cannot find the key", "right to read", "nothing was sent"]);
     erase("users --partition 0").good();
     erase("plain").good();
+    // This user may not even describe the settings.
+    secured.run("acl add ada describe-configs --topic plain --deny").good();
+    erase("plain").good();
+}
+
+#[test]
+fn tombstones_reach_all_partitions_without_compaction() {
+    let (_folder, broker) = broker();
+    feed(&broker, "topic create users -p 4", "").good();
+    feed(&broker, "produce users --key-separator : --partition 0", &lines(0..9, ":private")).good();
+    feed(&broker, "produce users --format key", &lines(0..9, "")).good();
+    assert_eq!(live(&broker), [""; 0]);
+}
+
+#[test]
+fn value_that_would_leave_the_old_value_needs_yes() {
+    let (_folder, broker) = broker();
+    create(&broker, 3);
+    let produce = "produce users --key-separator :";
+    feed(&broker, produce, "new:1\nnew:2\n").good();
+    feed(&broker, produce, "user-0:new").failed(1, &["old value", "send a tombstone", "--yes"]);
+    feed(&broker, &format!("{produce} --yes"), "user-0:new").good();
+    feed(&broker, &format!("{produce} --partition 0"), "user-1:new").good();
+    let moved = "{\"key\":\"user-2\",\"value\":null}\n{\"key\":\"user-2\",\"value\":\"new\"}";
+    feed(&broker, "produce users --format json", moved).good();
+    assert_eq!(live(&broker).iter().filter(|key| key.ends_with("user-2")).count(), 1);
+    feed(&broker, produce, "user-2:newer").good();
+}
+
+#[test]
+fn republished_tombstone_reaches_its_key_and_a_value_needs_yes() {
+    let (_folder, broker) = broker();
+    create(&broker, 1);
+    feed(&broker, "topic create erasures -p 4", "").good();
+    feed(&broker, "produce erasures --format key --partition 3", "user-0").good();
+    feed(&broker, "republish erasures 3/0 --to users", "").good();
+    assert_eq!(live(&broker), [""; 0]);
+
+    feed(&broker, "republish users 0/0 --to users", "").failed(1, &["would override", "--yes"]);
+    assert_eq!(live(&broker), [""; 0]);
+    feed(&broker, "republish users 0/0 --to users --yes", "").good();
+    assert_eq!(live(&broker), ["0/user-0"]);
 }

@@ -165,26 +165,28 @@ fn key_from_a_field_keeps_its_quotation_marks() {
 }
 
 #[test]
-fn tombstone_that_may_miss_its_key_is_named() {
+fn tombstone_in_another_encoding_needs_yes() {
     const WARNING: &str = "the tombstone deletes nothing";
     let site = Site::start();
     let http = site.http();
     site.run("topic create table -p 1 -c cleanup.policy=compact").good();
     site.add("table-key", &order(&[])).good();
     let key = r#"{"id":1}"#;
-    let warns = |options: &str| {
-        let ran = site.run_with(&format!("produce table --format key {options}"), key);
-        ran.good().stderr.contains(WARNING)
-    };
+    let erase =
+        |options: &str| site.run_with(&format!("produce table --format key {options}"), key);
+    let warns = |options: &str| erase(options).good().stderr.contains(WARNING);
     site.run_with(&format!("produce table --key-schema table-key --key {key}"), "x").good();
-    assert!(warns(""));
+    erase("").failed(1, &[WARNING, "another encoding", "key_base64", "--yes"]);
+    assert!(warns("--yes"));
     assert!(!warns("--key-schema table-key"));
     site.run_with(&format!("produce table --key-schema table-key --key {key}"), "x").good();
 
     site.add("table-key", &order(&[optional_note()])).good();
-    assert!(warns("--key-schema table-key"));
+    assert!(warns("--key-schema table-key --yes"));
+    // The useless tombstone makes the next no better.
+    erase("--key-schema table-key").failed(1, &[WARNING]);
     let path = "/v1/topics/table/records?format=key&key_schema=table-key";
-    assert!(http.post(path, "text/plain", key).good().text().contains(WARNING));
+    http.post(path, "text/plain", key).failed(409, &[WARNING, "yes=true"]);
     let fields =
         [("key", key), ("key_schema", "table-key"), ("tombstone", "on"), ("key_confirmed", "on")];
     http.form("/topics/table/publish", &fields[..3]).failed(409, &[WARNING, "key_confirmed"]);
@@ -391,7 +393,7 @@ fn keys_are_looked_up_in_their_partition() {
     assert!(produce("--format key --partition 1", "99").contains("deletes nothing: partition 1"));
 
     site.add("table-key", r#""long""#).good();
-    let missed = produce("--format key --partition 0 --key-schema table-key", "1");
+    let missed = produce("--format key --partition 0 --key-schema table-key --yes", "1");
     assert!(missed.contains("deletes nothing") && missed.contains("key_base64"), "{missed}");
     assert!(produce("--key 1 --key-schema table-key", "x").contains("does not replace"));
     assert!(produce("--key 1 --key-schema table-key", "y").contains("does not replace"));

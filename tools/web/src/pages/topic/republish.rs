@@ -29,7 +29,7 @@ pub(super) fn routes() -> Vec<Route> {
 struct Selected {
     record: Vec<String>,
     to: String,
-    /// Present if the user accepts that schema ids name other schemas in the target.
+    /// Present if the user accepts other schemas for the ids, or that newer values are overridden.
     yes: Option<String>,
 }
 
