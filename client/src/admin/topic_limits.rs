@@ -1,6 +1,8 @@
 //! The rules that apply to a topic, and its stop for lack of space.
 
-use thalweg_protocol::native::{DescribeTopicLimitsRequest, DescribeTopicLimitsResponse};
+use thalweg_protocol::native::{
+    ConfigEntry, DescribeTopicLimitsRequest, DescribeTopicLimitsResponse,
+};
 
 use super::Admin;
 use crate::error::AdminError;
@@ -17,6 +19,13 @@ pub struct TopicLimits {
     /// Only if the topic does not exist: for each default that a rule forbids, the name of the
     /// setting and the nearest value that the rules allow.
     pub creation_configs: Vec<(String, String)>,
+    /// Only if the topic does not exist: the settings that an automatic creation takes from its
+    /// namesake in the trash. Brokers of release 0.6.0 leave this and the following lists empty.
+    pub inherited_configs: Vec<(String, String)>,
+    /// The value that each setting has if the topic does not set it.
+    pub defaults: Vec<(String, String)>,
+    /// The value that each setting has if neither the topic nor the cluster sets it.
+    pub broker_defaults: Vec<(String, String)>,
 }
 
 impl Admin {
@@ -24,9 +33,18 @@ impl Admin {
     /// Brokers of release 0.5.0 and of earlier releases do not support this.
     pub async fn topic_limits(&self, topic: &str) -> Result<TopicLimits, AdminError> {
         let request = DescribeTopicLimitsRequest { topic: topic.to_owned() };
-        let limits = |DescribeTopicLimitsResponse { rules, stop, creation_configs }, _| {
-            let entries = creation_configs.into_iter().map(|entry| (entry.key, entry.value));
-            Ok(TopicLimits { rules, stop, creation_configs: entries.collect() })
+        let pairs = |entries: Vec<ConfigEntry>| -> Vec<(String, String)> {
+            entries.into_iter().map(|entry| (entry.key, entry.value)).collect()
+        };
+        let limits = |response: DescribeTopicLimitsResponse, _| {
+            Ok(TopicLimits {
+                rules: response.rules,
+                stop: response.stop,
+                creation_configs: pairs(response.creation_configs),
+                inherited_configs: pairs(response.inherited_configs),
+                defaults: pairs(response.defaults),
+                broker_defaults: pairs(response.broker_defaults),
+            })
         };
         self.router
             .ask_cluster("describe the limits of a topic", self.any(), &request, limits)

@@ -221,7 +221,7 @@ apis! {
     /// Lists the moves between the log directories of a broker.
     DescribeDiskMoves(DescribeDiskMovesRequest) = 110, "describe_disk_moves", 0..=0;
     /// The rules that apply to a topic, and whether it is stopped for lack of space.
-    DescribeTopicLimits(DescribeTopicLimitsRequest) = 111, "describe_topic_limits", 0..=0;
+    DescribeTopicLimits(DescribeTopicLimitsRequest) = 111, "describe_topic_limits", 0..=1;
     /// The size and the growth of the topics on each disk of the responding broker.
     DescribeDisks(DescribeDisksRequest) = 112, "describe_disks", 0..=1;
     /// The clients of a broker, and what they use.

@@ -21,6 +21,13 @@ message! {
         /// Only if the topic does not exist: for each default that a rule forbids, the nearest
         /// value that the rules allow.
         pub creation_configs: Vec<ConfigEntry>,
+        /// Only if the topic does not exist: the settings that an automatic creation takes from
+        /// its namesake in the trash.
+        pub inherited_configs: Vec<ConfigEntry> where version >= 1,
+        /// The value that each setting has if the topic does not set it.
+        pub defaults: Vec<ConfigEntry> where version >= 1,
+        /// The value that each setting has if neither the topic nor the cluster sets it.
+        pub broker_defaults: Vec<ConfigEntry> where version >= 1,
     }
 }
 

@@ -160,6 +160,9 @@ async fn note_losses(
         let names = std::slice::from_ref(&difference.topic);
         consent_to(console, topics::losses(admin, names, &difference.as_change()).await, true)?;
     }
+    for difference in plan.changed_queues() {
+        consent_to(console, difference.losses(admin).await, true)?;
+    }
     Ok(())
 }
 

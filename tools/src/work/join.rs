@@ -6,6 +6,7 @@ use thalweg_client::{Admin, AdminError, GroupDetails, Worker, WorkerBuilder};
 use thalweg_command::stderr::note;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::values::printable;
 use thalweg_protocol::Retry;
 use tokio::time::sleep;
 
@@ -50,7 +51,7 @@ pub(super) async fn join(
         () = sleep(left.unwrap_or_default()), if left.is_some() => None,
     };
     let joined = joined.unwrap_or(Err(last))?;
-    note(&format!("note: the worker has joined queue {queue}"));
+    note(&format!("note: the worker has joined queue {}", printable(queue)));
     Ok(joined)
 }
 

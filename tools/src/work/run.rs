@@ -201,7 +201,8 @@ impl WorkArgs {
         let mut watching = pin!(idle_warnings.watch(admin, &self.group));
         let mut state = WorkerState::default();
         if console.errors_are_terminal() {
-            console.note(&format!("working on queue {}; Ctrl-C ends", self.group));
+            let queue = values::printable(&self.group);
+            console.note(&format!("working on queue {queue}; Ctrl-C ends"));
         }
         let mut is_signalled = false;
         while state.failure.is_none() {

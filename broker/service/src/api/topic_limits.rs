@@ -1,9 +1,11 @@
-//! Describes the rules and the stop of a topic, also to users who may not describe the cluster.
+//! Describes the rules, defaults and stop of a topic, also to users without rights on the cluster.
 
 use std::collections::BTreeMap;
 
 use thalweg_cluster::{Image, StopsInForce};
-use thalweg_config::{RuleDemand, SettingBound, TopicConfig, TopicOverrides, TopicRule};
+use thalweg_config::{
+    Defaults, RuleDemand, SettingBound, TopicConfig, TopicOverrides, TopicRule, inherited_settings,
+};
 use thalweg_protocol::native::{
     ConfigEntry, DescribeTopicLimitsRequest, DescribeTopicLimitsResponse,
 };
@@ -19,21 +21,42 @@ impl Call for DescribeTopicLimitsRequest {
 
     fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Self::Response> {
         let image = services.metadata.image();
-        let Some(topic) = image.topic_named(&self.topic) else {
-            let rules = rules_for(&image, &self.topic);
-            return Started::Ready(Ok(DescribeTopicLimitsResponse {
-                rules: rules.iter().map(ToString::to_string).collect(),
-                stop: None,
-                creation_configs: nearest_allowed(&services.defaults().topics(), &rules),
-            }));
-        };
-        let stops = StopsInForce::of(&image);
-        Started::Ready(Ok(DescribeTopicLimitsResponse {
-            rules: image.rules_of(topic).map(ToString::to_string).collect(),
-            stop: stops.holding_any(topic).map(|stop| stop.explanation(topic)),
+        let applied = services.defaults();
+        let defaults = applied.topics();
+        let mut response = DescribeTopicLimitsResponse {
+            rules: Vec::new(),
+            stop: None,
             creation_configs: Vec::new(),
-        }))
+            inherited_configs: Vec::new(),
+            defaults: all_values(&defaults),
+            broker_defaults: all_values(&applied.broker.topics),
+        };
+        if let Some(topic) = image.topic_named(&self.topic) {
+            let stops = StopsInForce::of(&image);
+            response.rules = image.rules_of(topic).map(ToString::to_string).collect();
+            response.stop = stops.holding_any(topic).map(|stop| stop.explanation(topic));
+            return Started::Ready(Ok(response));
+        }
+        let rules = rules_for(&image, &self.topic);
+        response.rules = rules.iter().map(ToString::to_string).collect();
+        response.creation_configs = nearest_allowed(&defaults, &rules);
+        if let Some(deleted) = image.trashed_named(&self.topic).next_back() {
+            let inherited = inherited_settings(&defaults, &deleted.configs).into_iter();
+            response.inherited_configs =
+                inherited.map(|(key, value)| ConfigEntry { key, value }).collect();
+        }
+        Started::Ready(Ok(response))
     }
+}
+
+/// These defaults, and the built-in values of the other settings.
+fn all_values(defaults: &TopicOverrides) -> Vec<ConfigEntry> {
+    let defaults = Defaults { auto_create_topics: None, topics: defaults.clone() };
+    let entry = |name: String| {
+        let key = Defaults::topic_key(&name)?.to_owned();
+        Some(ConfigEntry { key, value: defaults.value(&name)? })
+    };
+    Defaults::names().filter_map(entry).collect()
 }
 
 /// The rules for a new topic with this name.

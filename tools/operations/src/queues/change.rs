@@ -132,15 +132,15 @@ pub fn create<'a>(
         });
         let mut warnings: Vec<_> =
             kept.map(|(key, value)| kept_setting_warning(group, key, value)).collect();
+        let name = values::printable(group);
         if is_queue {
             warnings.push(format!(
-                "note: a share consumer had created queue {group}, which continues at its offsets. If \
+                "note: a share consumer had created queue {name}, which continues at its offsets. If \
                  another group was reading a topic, they began at its end; `thalweg group reset` changes them"
             ));
         } else if existing.is_some() {
-            warnings.push(format!(
-                "note: the queue continues at the offsets of consumer group {group}"
-            ));
+            warnings
+                .push(format!("note: the queue continues at the offsets of consumer group {name}"));
         }
         for (key, value) in
             defaults.into_iter().filter(|(key, _)| !before.settings.contains_key(key))

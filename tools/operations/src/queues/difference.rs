@@ -8,7 +8,9 @@ use serde::Serialize;
 use thalweg_client::{Admin, ErrorCode};
 use thalweg_config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings};
 
-use super::change::{Before, QueueChange, QueueDone, QueueRequest, alter, create, idle_group};
+use super::change::{
+    Before, QueueChange, QueueDone, QueueRequest, alter, create, idle_group, losses,
+};
 use super::options::QueueOptions;
 use super::topics::{missing_dead_letter_topic, unfit};
 use crate::failure::Failure;
@@ -109,6 +111,12 @@ impl QueueDifference {
 
     pub const fn is_change(&self) -> bool {
         self.is_new || !self.added_topics.is_empty() || !self.settings.is_empty()
+    }
+
+    /// The [losses](crate::topics::losses) by the changes.
+    pub async fn losses(&self, admin: &Admin) -> Result<Vec<String>, Failure> {
+        let change = QueueChange { resets: Vec::new(), options: self.options.clone() };
+        losses(admin, &self.group, &change).await
     }
 
     /// Makes the changes. The start of the options applies only to the added topics.

@@ -95,7 +95,8 @@ pub async fn letter_topic_warnings(admin: &Admin, deleted: &[String]) -> Vec<Str
             {
                 warnings.push(format!(
                     "warning: topic {topic} takes the dead letters of queue {queue}; without it, \
-                     dead jobs stay unfinished, and hold up their keys"
+                     dead jobs stay unfinished, and hold up their keys",
+                    queue = values::printable(&queue)
                 ));
             }
         }

@@ -1,5 +1,7 @@
 //! Checks the topics of a queue and its dead-letter topic, and finds those that must be created.
 
+use std::collections::BTreeMap;
+
 use thalweg_client::{Admin, AdminError, DescribedTopic, ErrorCode, NewTopic, TopicName};
 
 use super::options::QueueOptions;
@@ -10,12 +12,13 @@ use crate::remedy::{CREATE_TOPICS, OTHER_DEAD_LETTERS};
 
 const CLEANUP_POLICY: &str = "cleanup.policy";
 
-/// A topic that does not exist, and that this user can create.
+/// A topic that does not exist, and that this user can create. It inherits from its namesake in the
+/// trash, as a topic that the broker creates automatically.
 pub(super) struct MissingTopic {
     pub(super) name: String,
     pub(super) topic: NewTopic,
     /// The settings that the topic gets because the cluster's rules forbid their defaults.
-    pub(super) ruled_configs: Vec<(String, String)>,
+    ruled_configs: Vec<(String, String)>,
 }
 
 impl MissingTopic {
@@ -45,8 +48,8 @@ pub(super) async fn missing_topics(
             let failure = Failure::new(FailureKind::Refused(ErrorCode::UnknownTopic), text);
             return Err(failure.about(FailureSubject::UnknownTopic(name.clone())));
         }
-        admin.validate_topic(NewTopic::new(name)).await?;
-        let topic = NewTopic::new(name);
+        let topic = with_configs(name, admin.topic_limits(name).await?.inherited_configs);
+        admin.validate_topic(topic.clone()).await?;
         missing.push(MissingTopic { name: name.clone(), topic, ruled_configs: Vec::new() });
     }
     Ok(missing)
@@ -85,21 +88,28 @@ pub(super) async fn missing_dead_letter_topic(
 /// The user has no way to give this topic settings, so a default that a rule forbids gives way to
 /// the nearest allowed value.
 async fn new_dead_letter_topic(admin: &Admin, name: &str) -> Result<MissingTopic, AdminError> {
-    let topic = |configs: &[(String, String)]| {
+    let limits = admin.topic_limits(name).await?;
+    let topic = |ruled: &[(String, String)]| {
         // The cluster's default may be compaction.
-        let topic = NewTopic::new(name).config(CLEANUP_POLICY, "delete");
-        configs.iter().fold(topic, |topic, (key, value)| topic.config(key, value))
+        let policy = [(CLEANUP_POLICY.to_owned(), "delete".to_owned())];
+        with_configs(name, [&limits.inherited_configs[..], &policy, ruled].concat())
     };
     let ruled_configs = match admin.validate_topic(topic(&[])).await {
         Ok(_) => Vec::new(),
         Err(error) if error.code() == Some(ErrorCode::PolicyViolation) => {
-            let configs = admin.topic_limits(name).await?.creation_configs;
+            let configs = limits.creation_configs.clone();
             admin.validate_topic(topic(&configs)).await?;
             configs
         }
         Err(error) => return Err(error),
     };
     Ok(MissingTopic { name: name.to_owned(), topic: topic(&ruled_configs), ruled_configs })
+}
+
+/// Of several values for a setting, the last applies.
+fn with_configs(name: &str, configs: Vec<(String, String)>) -> NewTopic {
+    let distinct = BTreeMap::from_iter(configs);
+    distinct.into_iter().fold(NewTopic::new(name), |topic, (key, value)| topic.config(key, value))
 }
 
 pub(super) fn unfit(name: &str, why: &str) -> Failure {

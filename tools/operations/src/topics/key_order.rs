@@ -74,7 +74,7 @@ fn warning(queue: &DescribedGroup, topic: &str) -> Option<String> {
         "The queue {} keeps keys in order, and has a backlog of {backlog} in topic {topic}. With more partitions, new jobs \
          of a key can overtake its older jobs, or run beside them. To keep the order, stop the producers until the backlog is \
          finished.",
-        queue.group
+        values::printable(&queue.group)
     ))
 }
 

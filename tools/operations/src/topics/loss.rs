@@ -14,7 +14,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use thalweg_client::{
     Admin, ConfigSource, DescribedPartition, DescribedTopic, ErrorCode, Offset, OffsetQuery,
-    PartitionIndex, TimestampMs,
+    PartitionIndex, TimestampMs, TopicLimits,
 };
 use thalweg_config::{
     Defaults, REMOTE_STORAGE_ENABLE, Restriction, TopicConfig, TopicOverrides, restrictions,
@@ -26,7 +26,6 @@ use super::delete::DeletionPreview;
 use super::holds::may_be_held;
 use super::key_order::overtaking_warnings;
 use super::list::count_hidden;
-use super::settings::broker_settings;
 use super::units::{Quantity, readable_value};
 use crate::clock::wall_clock;
 use crate::remote::{Tiers, is_tiered};
@@ -60,7 +59,7 @@ enum NewValue {
     Named(String),
     /// It comes with a reset or a merge.
     Implied(String),
-    /// It is a default that no broker tells.
+    /// It is a default that the broker does not tell, as those of 0.6.0.
     Unknown,
 }
 
@@ -75,7 +74,8 @@ pub fn losses<'a>(
     Box::pin(async move {
         let set = change.configs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
         let resets = change.resets.iter().map(String::as_str);
-        let new = new_values(admin, set, resets, |_| true).await;
+        let Some(any) = topics.first() else { return Ok(Vec::new()) };
+        let new = new_values(admin, any, set, resets, |limits| limits.defaults).await;
         let replicas = match change.replication_factor {
             Some(Factor::Fixed(count)) => Some(usize::from(count.unsigned_abs())),
             _ => None,
@@ -118,18 +118,24 @@ pub fn losses_by_defaults<'a>(
             .iter()
             .filter_map(|(name, value)| Some((Defaults::topic_key(name)?, &**value)));
         let resets = resets.iter().filter_map(|name| Defaults::topic_key(name));
-        // A broker does not tell the value that the cluster's value hides.
-        let mut new = new_values(admin, set, resets, |source| source != "cluster").await;
         // No default ends the tiering of a topic.
-        new.remove(REMOTE_STORAGE_ENABLE);
-        if new.is_empty() {
+        let is_decisive = |key: &str| DECISIVE.contains(&key) && key != REMOTE_STORAGE_ENABLE;
+        let set: Vec<_> = set.filter(|(key, _)| is_decisive(key)).collect();
+        let resets: Vec<_> = resets.filter(|key| is_decisive(key)).collect();
+        if set.is_empty() && resets.is_empty() {
             return Ok(Vec::new());
         }
+        let mut topics = admin.describe_topics().await?;
+        topics.retain(|topic| !topic.internal);
         let mut losses = Vec::new();
-        for topic in admin.describe_topics().await?.iter().filter(|topic| !topic.internal) {
-            let mut new = new.clone();
-            new.retain(|key, _| !sets_itself(topic, key));
-            losses.extend(sentences(topic, &by_settings(admin, topic, &new).await));
+        if let Some(any) = topics.first() {
+            let (set, resets) = (set.into_iter(), resets.into_iter());
+            let new = new_values(admin, &any.name, set, resets, |it| it.broker_defaults).await;
+            for topic in &topics {
+                let mut new = new.clone();
+                new.retain(|key, _| !sets_itself(topic, key));
+                losses.extend(sentences(topic, &by_settings(admin, topic, &new).await));
+            }
         }
         let hidden = match count_hidden(admin).await {
             Ok(0) => return Ok(losses),
@@ -219,13 +225,14 @@ pub fn merge_effects<'a>(
     })
 }
 
-/// The decisive settings of a change. A reset gets the value that the brokers apply, if that value
-/// has a source that `outlasts_reset`.
+/// The decisive settings of a change. A reset gets its value from the defaults `after_reset`. They
+/// are the same for all topics, but the user needs the right to describe `any_topic`.
 fn new_values<'a>(
     admin: &'a Admin,
+    any_topic: &'a str,
     set: impl Iterator<Item = (&'a str, &'a str)>,
     resets: impl Iterator<Item = &'a str>,
-    outlasts_reset: fn(&str) -> bool,
+    after_reset: fn(TopicLimits) -> Vec<(String, String)>,
 ) -> BoxFuture<'a, NewValues> {
     let set = set.filter(|(key, _)| DECISIVE.contains(key));
     let mut new: NewValues =
@@ -235,14 +242,12 @@ fn new_values<'a>(
         if resets.is_empty() {
             return new;
         }
-        let applied = broker_settings(admin).await.unwrap_or_default();
+        let defaults = after_reset(admin.topic_limits(any_topic).await.unwrap_or_default());
         for key in resets {
-            let name = Defaults::name_of(key);
-            let default = applied.iter().find(|it| it.key == name && outlasts_reset(&it.source));
-            let value = match default {
+            let value = match defaults.iter().find(|(name, _)| name == key) {
                 // No default makes an existing topic tiered.
                 _ if key == REMOTE_STORAGE_ENABLE => NewValue::Implied("false".to_owned()),
-                Some(default) => NewValue::Implied(default.value.clone()),
+                Some((_, default)) => NewValue::Implied(default.clone()),
                 None => NewValue::Unknown,
             };
             new.insert(key.to_owned(), value);

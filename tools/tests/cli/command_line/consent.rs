@@ -52,7 +52,8 @@ fn script_needs_yes_to_keep_less() {
     let done = run(&broker, "topic alter users --partitions 2 --yes").good();
     assert!(done.stderr.contains("after this change: Topic users"), "{done:?}");
     run(&broker, "cluster set topic_defaults.retention.ms=30d").good();
-    run(&broker, "cluster set --reset topic_defaults.retention.ms").failed(2, &["may keep less"]);
+    let reset = run(&broker, "cluster set --reset topic_defaults.retention.ms");
+    reset.failed(2, &["Topic orders, with 3 records, keeps records for only 7d"]);
 }
 
 #[test]
@@ -69,6 +70,7 @@ fn change_that_loses_nothing_asks_nothing() {
         "topic alter imported -c retention.ms=30d",
         "cluster set --reset topic_defaults.retention.ms",
         "cluster set topic_defaults.retention.ms=2d",
+        "cluster set --reset topic_defaults.retention.ms",
     ] {
         let ran = run(&broker, line).good();
         assert!(!ran.stderr.contains("warning"), "{line}: {ran:?}");
@@ -86,6 +88,8 @@ fn releasing_old_dead_letters_needs_yes() {
     for option in ["--no-dead-letters", "--dead-letter-topic other"] {
         run(&broker, &format!("queue alter mail {option}")).failed(2, &["Topic letters", "--yes"]);
     }
+    let file = "[[queue]]\nname = \"mail\"\ntopics = [\"jobs\"]\ndead_letter_topic = \"other\"\n";
+    feed(&broker, "topic apply -", file).failed(2, &["Topic letters", "--yes"]);
     run(&broker, "queue alter mail --dead-letter-topic letters --attempts 3").good();
     run(&broker, "queue alter mail --dead-letter-topic other --yes").good();
     run(&broker, "queue alter mail --no-dead-letters").good();
@@ -109,6 +113,19 @@ fn hidden_topics_are_no_permission() {
     secured.run("acl add ops all --topic secret --deny").good();
     let line = "cluster set topic_defaults.retention.ms=5s";
     secured.run_as("ops", line).failed(2, &["--yes", "1 topic that you may not describe"]);
+}
+
+#[test]
+fn team_learns_the_effect_of_a_reset() {
+    let secured = Secured::start();
+    secured.add("ada", "--manage team.*");
+    for (topic, retention) in [("team.short", "1d"), ("team.long", "30d")] {
+        secured.run(&format!("topic create {topic} -p 1 -c retention.ms={retention}")).good();
+        secured.run(&format!("produce {topic}")).good();
+    }
+    let reset = |topic| secured.run_as("ada", &format!("topic alter {topic} --reset retention.ms"));
+    reset("team.short").good();
+    reset("team.long").failed(2, &["keeps records for only 7d"]);
 }
 
 #[test]
@@ -165,6 +182,7 @@ fn bare_number_that_looks_like_seconds_is_refused() {
     ] {
         run(&broker, line).failed(2, &both);
     }
+    run(&broker, "topic create orders -c retention.ms=315360000").failed(2, &["3650d if you mean"]);
     let file = |value| format!("[[topic]]\nname = \"orders\"\nconfig.retention.ms = {value}\n");
     let refused = feed(&broker, "topic apply - --yes", &file("2592000"));
     assert!(refused.stderr.contains("line 3") && refused.stderr.contains(both[0]), "{refused:?}");

@@ -84,6 +84,18 @@ fn automatic_creation_inherits_from_the_trash() {
 }
 
 #[test]
+fn topics_of_a_queue_inherit_from_the_trash() {
+    let (_folder, broker) = super::broker();
+    good(&broker, "topic create jobs dlq.mail -c retention.ms=-1");
+    good(&broker, "topic delete jobs dlq.mail --yes");
+    good(&broker, "queue create mail --topic jobs --create-topics");
+    for name in ["jobs", "dlq.mail"] {
+        let described = good(&broker, &format!("topic describe {name}"));
+        assert_eq!(row(&described, "retention.ms"), "-1 topic");
+    }
+}
+
+#[test]
 fn check_and_status_name_brokers_that_differ() {
     for (version, effect) in [(4, "each broker uses its own value"), (5, "All brokers use")] {
         let folder = tempfile::tempdir().unwrap();

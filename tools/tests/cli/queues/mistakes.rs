@@ -56,3 +56,12 @@ fn delay_takes_usual_moments_and_reports_others() {
         broker.log().lines().any(|it| it.contains("is no moment") && it.contains("offset=3"))
     });
 }
+
+#[test]
+fn name_of_a_queue_forges_no_line() {
+    let (_folder, broker) = super::broker();
+    let options = ["--topic", "jobs", "--create-topics", "--dead-letter-topic", "letters"];
+    broker.run(&[&["queue", "create", "mail\nFORGED"][..], &options].concat()).good();
+    let said = broker.run(&["topic", "delete", "letters", "--yes"]).good().stderr;
+    assert!(said.contains(r"queue mail\nFORGED"), "{said}");
+}
