@@ -92,6 +92,11 @@ impl BrokerConfig {
         self.access.mode() != AccessMode::Open || self.lets_anybody_manage_access()
     }
 
+    /// Whether a setting admits everybody: `access.mode`, or else any setting under Kafka's name.
+    pub fn chooses_open_access(&self) -> bool {
+        self.access.mode.map_or(self.has_kafka_settings, |mode| mode == AccessMode::Open)
+    }
+
     /// The first of the bound addresses at which other machines may do everything, although no
     /// setting has chosen that. `listeners` are in the order of their setting.
     pub fn open_by_omission(

@@ -133,6 +133,7 @@ impl RestoreArgs {
             "restored as the new cluster {cluster}\n\n\
              Start its broker without `join` and `cluster_id`{}:\n  \
              thalweg serve --data-dir {folder} --listen HOST:PORT\n\
+             Beyond loopback it needs logins, or `access.mode=open` to admit everybody.\n\
              It may take an address of the original only if no broker of another cluster still calls that address.\n\
              Further brokers start with empty folders and `--join HOST:PORT`.",
             if is_secured { ", and with settings for TLS and `access.mode`" } else { "" },

@@ -14,7 +14,7 @@ use thalweg_protocol::{BrokerId, ClusterId, DirectoryId};
 
 use super::partition_draft::PartitionDraft;
 use super::plan::ControllerPlan;
-use super::{Refusal, attachment, producer_ids, trash};
+use super::{Refusal, attachment, producer_ids, registration, trash};
 use crate::metadata::cluster_settings::{HELD_DEFAULTS, SettingEdit};
 use crate::metadata::image::{Image, MIN_INSYNC_REPLICAS, Replica, Topic};
 use crate::metadata::record::{
@@ -42,6 +42,7 @@ pub fn plan_new_cluster(
     let needs_others = image.topics().filter(|topic| topic.insync_replicas_min() > 1);
     plan.add(needs_others.map(lower_minimum).collect())?;
     plan.add(vec![producer_ids::skip_lost(image)])?;
+    plan.add(registration::set_access_choice(image, true))?;
     let keep = |record: MetadataRecord| match record {
         MetadataRecord::ClusterCreated(created) => {
             Some(ClusterCreated { cluster, controller: broker, ..created }.into())
@@ -59,7 +60,10 @@ pub fn plan_new_cluster(
         MetadataRecord::SettingsChanged(SettingsChanged { mut edits }) => {
             // With the broker's own report, a start without its former defaults deletes nothing.
             let is_kept = |edit: &SettingEdit| {
-                Defaults::is_name(&edit.name) || edit.name == HELD_DEFAULTS || edit.is_of_sharing()
+                Defaults::is_name(&edit.name)
+                    || edit.name == HELD_DEFAULTS
+                    || edit.is_of_sharing()
+                    || *edit == SettingEdit::access_choice(true)
             };
             edits.retain(|edit| [BrokerId::NONE, broker].contains(&edit.broker) && is_kept(edit));
             (!edits.is_empty()).then(|| SettingsChanged { edits }.into())

@@ -14,8 +14,8 @@ use crate::metadata::cluster_settings::{Balance, SettingEdit};
 use crate::metadata::field::fields;
 use crate::metadata::image::{Broker, Endpoint, Image, Topic};
 use crate::metadata::record::{
-    BrokerRegistered, ClusterCreated, LeaderEpochsRaised, MetadataRecord, OPERATIONS_SINCE,
-    SettingsChanged,
+    BrokerRegistered, ClusterCreated, DEFAULTS_SINCE, LeaderEpochsRaised, MetadataRecord,
+    OPERATIONS_SINCE, SettingsChanged,
 };
 
 /// The number of the first broker if none was configured.
@@ -112,6 +112,10 @@ pub(crate) fn register(
     } else {
         plan.add(versions::raise_to_quorum(image, broker, asked.metadata_version_max, rules))?;
     }
+    // The need begins only with the cluster, so that older clusters start as before.
+    if image.is_empty() || !rules.needs_access_choice {
+        plan.add(set_access_choice(plan.image(), rules.needs_access_choice))?;
+    }
     let is_alone = image.brokers().all(|other| other.id == broker);
     let epoch = BrokerEpoch::new(image.broker_epoch_last.get() + 1);
     let registered = registered(known.map(AsRef::as_ref), broker, epoch, asked, !is_alone);
@@ -134,6 +138,15 @@ pub(crate) fn register(
         )?;
     }
     Ok(PlannedRegistration { records: plan.into_records(), broker, epoch })
+}
+
+/// Stores whether the cluster needs a choice of open access. Releases up to 0.6.0 keep that setting
+/// without reading it.
+pub(super) fn set_access_choice(image: &Image, is_needed: bool) -> Vec<MetadataRecord> {
+    let is_change = image.metadata_version() >= DEFAULTS_SINCE
+        && image.settings().needs_access_choice() != is_needed;
+    let edits = vec![SettingEdit::access_choice(is_needed)];
+    Vec::from_iter(is_change.then(|| SettingsChanged { edits }.into()))
 }
 
 /// The number that the broker requests, or that of the owner of its directories, or that of the

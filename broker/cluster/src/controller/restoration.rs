@@ -155,7 +155,7 @@ pub fn plan_restoration(
     // The clock puts the ids above all that the original has assigned; the logs do so if a clock is
     // wrong.
     let producer_id_first = producer_ids::first_producer_id(now).max(producer_max);
-    let rules = Rules { producer_id_first, ..Rules::default() };
+    let rules = Rules { producer_id_first, needs_access_choice: true, ..Rules::default() };
     let mut plan = ControllerPlan::on(&Image::default());
     plan.add(register(plan.image(), &registration, &rules)?.records)?;
     plan.add(vec![producer_ids::skip_lost(plan.image())])?;

@@ -17,6 +17,7 @@ const PARTITIONS_PER_TOPIC_MAX: i32 = 10_000;
 const REPLICATION_FACTOR_DEFAULT_MAX: usize = 3;
 
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct Rules {
     /// The number of partitions if the request does not specify it; at least 1.
     pub partitions_default: i32,
@@ -43,6 +44,8 @@ pub struct Rules {
     pub has_other_registry: bool,
     /// Whether the broker belongs to a test, and accepts no other broker.
     pub stays_alone: bool,
+    /// Whether the cluster needs a choice of open access, because no setting of the broker makes it.
+    pub needs_access_choice: bool,
     /// The first producer id if the cluster is new.
     pub producer_id_first: ProducerId,
     /// The metadata version if the cluster is new.
@@ -74,6 +77,7 @@ impl Rules {
             has_store: config.tiering.url.is_some(),
             has_other_registry: config.schema_registry.url.is_some(),
             stays_alone: config.stays_alone,
+            needs_access_choice: !config.chooses_open_access(),
             producer_id_first: ProducerId::new(0),
             metadata_version_first: config.initial_metadata_version.unwrap_or(METADATA_VERSION),
             balance_first: config.initial_balance,
@@ -110,8 +114,8 @@ impl Rules {
 }
 
 impl Default for Rules {
-    /// The rules of a default configuration.
+    /// The rules of a default configuration with open access.
     fn default() -> Self {
-        Self::of(&BrokerConfig::default())
+        Self { needs_access_choice: false, ..Self::of(&BrokerConfig::default()) }
     }
 }

@@ -26,6 +26,8 @@ pub const SHARE_DISKS: &str = "share_disks";
 pub(crate) const HELD_DEFAULTS: &str = "held_defaults";
 /// Why even a longer retention may be held.
 const DEFAULT_WAITS: &str = " (only these seven days wait for the jobs and dead letters of queues)";
+/// Set from the creation of a cluster until a controller's settings admit everybody.
+const NEEDS_ACCESS_CHOICE: &str = "needs_access_choice";
 const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
 const DISK_MOVE_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 
@@ -59,6 +61,12 @@ impl SettingEdit {
     pub(crate) fn held_defaults(keys: &[&str]) -> Self {
         let value = (!keys.is_empty()).then(|| keys.join(","));
         Self { broker: BrokerId::NONE, name: HELD_DEFAULTS.to_owned(), value }
+    }
+
+    /// The edit that sets [`ClusterSettings::needs_access_choice`].
+    pub(crate) fn access_choice(is_needed: bool) -> Self {
+        let value = is_needed.then(|| true.to_string());
+        Self { broker: BrokerId::NONE, name: NEEDS_ACCESS_CHOICE.to_owned(), value }
     }
 
     /// Whether the setting needs metadata version 8.
@@ -132,6 +140,12 @@ impl ClusterSettings {
     pub fn applied_defaults(&self, own: &Defaults) -> AppliedDefaults {
         let reported: Vec<_> = self.reported_defaults().into_values().collect();
         AppliedDefaults::new(self.defaults(BrokerId::NONE), own, &reported)
+    }
+
+    /// Whether a broker needs a setting to admit everybody beyond loopback. False for the clusters
+    /// of releases up to 0.6.0, and for those that have chosen open access.
+    pub fn needs_access_choice(&self) -> bool {
+        self.get(BrokerId::NONE, NEEDS_ACCESS_CHOICE).is_some()
     }
 
     /// The topic settings whose defaults are held.

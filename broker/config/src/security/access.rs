@@ -17,8 +17,8 @@ settings! {
         /// "open": nobody logs in, and everybody may do everything. "report", for a migration:
         /// logins are optional, and missing rights are only logged. "enforce": clients need a login
         /// and rights. The last two need `cluster_secret_file`. Not set: "open", but the broker
-        /// does not start if its cluster has users or ACLs, and forms no new cluster on an address
-        /// beyond loopback.
+        /// does not start if its cluster has users or ACLs, or on an address beyond loopback unless
+        /// its cluster has chosen "open" before, or is from release 0.6.0 or earlier.
         mode: Option<AccessMode> = None, Allowed::OneOf(AccessMode::NAMES);
         /// The file with the password of the built-in user `admin`, who has all rights. Not set:
         /// there is no such user.

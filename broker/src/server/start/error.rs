@@ -41,7 +41,7 @@ pub enum StartError {
     )]
     AccessModeMissing,
     #[error(
-        "this broker would form a new cluster in which everybody who can reach {0} may read and delete everything; choose one way:\n  \
+        "everybody who can reach {0} could read and delete everything in this cluster; choose one way:\n  \
          require TLS and logins:  add `--secure`, or for several machines run `thalweg security init FOLDER --hosts HOSTS`\n  \
          admit everybody:         add `--set access.mode=open`, or set THALWEG_ACCESS__MODE=open"
     )]

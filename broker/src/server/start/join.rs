@@ -28,7 +28,7 @@ use super::error::StartError;
 use super::listening::{Listening, RECOVERING};
 use super::lost_metadata::{record_loss, report_loss};
 use super::marks::{add_marks, keep_marks};
-use super::security::{check_mode, check_new_cluster, note_opening};
+use super::security::{check_exposure, check_mode, check_volume, note_opening};
 use super::sockets::endpoints;
 use super::supervision::{supervised, supervised_threads};
 use crate::server::peers::{PeerLinks, metadata_version_of_all};
@@ -108,11 +108,14 @@ impl Joining<'_> {
         self.listening.brokers.follow(images.subscribe());
         let role = start_role(&found, disks, ClusterId::random());
         let (mut role, listed) = self.role_among_listed(role, &image)?;
+        if !image.is_empty() || matches!(role, StartRole::Controller(_)) {
+            check_exposure(self.listening, &image)?;
+        }
         match role {
             StartRole::Controller(cluster) if cluster == image.cluster() => {
                 self.check_others(&image, broker)?;
             }
-            StartRole::Controller(_) if image.is_empty() => check_new_cluster(self.listening)?,
+            StartRole::Controller(_) if image.is_empty() => check_volume(&self.listening.config)?,
             StartRole::Voter(cluster) if !self.keeps_vote(&image, broker)? => {
                 role = StartRole::Observer(cluster);
             }
@@ -243,6 +246,8 @@ impl Joining<'_> {
         let registration = self.registration(cluster, broker);
         let joined = join_cluster(&mut log, registration, &options);
         let (broker, epoch) = self.listening.control.block_on(joined)?;
+        // A new broker learns only now whether its cluster has chosen open access.
+        check_exposure(self.listening, &log.image())?;
         self.listening.readiness.not_ready("start", RECOVERING);
         let cluster = log.image().cluster();
         self.links.set_identity(cluster, broker);

@@ -65,19 +65,21 @@ pub(super) fn restrict_folders(config: &BrokerConfig) {
     }
 }
 
-/// Refuses to form a cluster that is open to the network, ends with its container, or deletes
-/// records early, only because a setting or its unit is missing. Existing clusters, and the brokers
-/// that join them, are not checked.
-pub(super) fn check_new_cluster(listening: &Listening) -> Result<(), StartError> {
+/// Refuses to admit everybody from the network only because a setting is missing. `image` is empty
+/// if the broker is about to form a cluster.
+pub(super) fn check_exposure(listening: &Listening, image: &Image) -> Result<(), StartError> {
+    if !image.is_empty() && !image.settings().needs_access_choice() {
+        return Ok(());
+    }
     let Listening { config, sockets, http_address, registry_address, .. } = listening;
     let listeners: Vec<_> = sockets.iter().map(|(_, bound)| *bound).collect();
     let http = http_address.iter().chain(registry_address).copied();
-    if let Some(address) = config.open_by_omission(&listeners, http) {
-        return Err(StartError::OpenByOmission(address));
-    }
-    if let Some(refusal) = &config.default_in_seconds {
-        return Err(StartError::DefaultInSeconds(refusal.clone()));
-    }
+    let address = config.open_by_omission(&listeners, http);
+    address.map_or(Ok(()), |address| Err(StartError::OpenByOmission(address)))
+}
+
+/// Refuses to form a cluster that ends with its container only because a setting is missing.
+pub(super) fn check_volume(config: &BrokerConfig) -> Result<(), StartError> {
     match &config.folder_without_volume {
         Some(folder) if !config.has_kafka_settings => Err(StartError::NoVolume(folder.clone())),
         _ => Ok(()),

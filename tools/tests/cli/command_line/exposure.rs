@@ -33,11 +33,55 @@ fn new_cluster_beyond_loopback_needs_a_decision() {
         Broker::spawn(&mut serve(&data, EVERYWHERE, "off", &["access.mode=open"]), &data);
     assert_eq!(first.stop(), 0);
 
-    // The cluster exists now.
+    // The cluster remembers the decision.
     let first = Broker::spawn(&mut serve(&data, EVERYWHERE, "off", &[]), &data);
     let join = format!("join={}", first.address.replace("0.0.0.0", "127.0.0.1"));
     let other = folder.path().join("other");
     Broker::spawn(&mut serve(&other, EVERYWHERE, "off", &[&join]), &other);
+}
+
+fn assert_needs_decision(data: &Path, settings: &[&str]) {
+    let refused = run(&mut serve(data, EVERYWHERE, "off", settings), b"");
+    refused.failed(2, &["`--secure`", "`--set access.mode=open`"]);
+}
+
+#[test]
+fn cluster_that_began_on_loopback_needs_the_same_decision() {
+    let folder = tempfile::tempdir().unwrap();
+    let [data, other] = ["data", "other"].map(|name| folder.path().join(name));
+    assert_eq!(Broker::start(&data).stop(), 0);
+    assert_needs_decision(&data, &[]);
+
+    let first = Broker::start(&data);
+    let join = format!("join={}", first.address);
+    // The second start has a copy of the metadata.
+    for _ in 0..2 {
+        assert_needs_decision(&other, &[&join]);
+    }
+    Broker::spawn(&mut serve(&other, EVERYWHERE, "off", &[&join, "access.mode=open"]), &other);
+}
+
+#[test]
+fn restored_cluster_needs_its_own_decision() {
+    let folder = tempfile::tempdir().unwrap();
+    let [data, backup, restored] = ["data", "backup", "restored"].map(|it| folder.path().join(it));
+    let mut original = Broker::start_set(&data, &["access.mode=open"], &[]);
+    run(original.command(&["backup", "create"]).arg(&backup), b"").good();
+    assert_eq!(original.stop(), 0);
+    let mut restore = thalweg();
+    run(restore.args(["backup", "restore"]).arg(&backup).arg("--data-dir").arg(&restored), b"")
+        .good();
+    let recover = ["cluster", "recover", "--new-cluster", "--yes", "--data-dir"];
+    run(thalweg().args(recover).arg(&data), b"").good();
+    for copy in [&restored, &data] {
+        assert_needs_decision(copy, &[]);
+        for settings in [&["access.mode=open"][..], &[]] {
+            assert_eq!(
+                Broker::spawn(&mut serve(copy, EVERYWHERE, "off", settings), copy).stop(),
+                0
+            );
+        }
+    }
 }
 
 #[test]
