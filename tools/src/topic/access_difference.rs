@@ -23,7 +23,7 @@ pub(super) struct AclDifference {
     pub(super) new: Vec<Acl>,
     /// In their stored spelling.
     pub(super) revoked: Vec<Acl>,
-    /// The further ACLs of the file's users that stay. Another file may name them.
+    /// The further ACLs of the file's users and topics that stay. Another file may name them.
     pub(super) unlisted: Vec<Acl>,
     /// The users that get a permission, but have neither a password nor a permission so far. The
     /// cluster cannot tell a new user from a removed user.
@@ -56,7 +56,10 @@ impl AclDifference {
     /// Compares the file with the cluster's users and ACLs.
     pub(super) fn of(wanted: &TopicFile, listing: &AccessListing) -> Result<Self, Failure> {
         let users = wanted.named_users();
-        let stored = listing.acls.iter().filter(|acl| users.contains(acl.user.as_str()));
+        let stored = listing
+            .acls
+            .iter()
+            .filter(|acl| users.contains(acl.user.as_str()) || wanted.has_topic_of(acl));
         let present: BTreeSet<Acl> = stored.clone().map(canonical).collect();
         let new: Vec<Acl> = wanted.acls.difference(&present).cloned().collect();
         let unlisted = stored.filter(|acl| !wanted.acls.contains(&canonical(acl)));
@@ -71,8 +74,12 @@ impl AclDifference {
     }
 
     /// Revokes the unlisted permissions, and returns the ACLs that are never revoked.
-    pub(super) fn revoke_unlisted(&mut self, caller: &[String]) -> Vec<KeptEntry> {
-        let kind = |acl: &Acl| KeptKind::of_acl(acl, caller);
+    pub(super) fn revoke_unlisted(
+        &mut self,
+        wanted: &TopicFile,
+        caller: &[String],
+    ) -> Vec<KeptEntry> {
+        let kind = |acl: &Acl| KeptKind::of_acl(acl, wanted, caller);
         self.revoked = self.unlisted.extract_if(.., |acl| kind(acl).is_none()).collect();
         let kept = |acl: &Acl| Some(KeptEntry { kind: kind(acl)?, entry: acl.to_string() });
         self.unlisted.iter().filter_map(kept).collect()

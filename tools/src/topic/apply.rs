@@ -25,8 +25,8 @@ use crate::connect::Connect;
 /// Options of `thalweg topic apply`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "If a user of the file has a permission beyond the file, the command fails, \
-    unless --revoke-unlisted or --keep-unlisted decides. Whatever else the file does not name stays. \
+    after_help = "If a file with rights lacks a permission of one of its users, or on one of its \
+    topics, the command fails, unless --revoke-unlisted or --keep-unlisted decides. Whatever else the file does not name stays. \
     No topic is deleted, and no partition removed.\n\n\
     Such a file:\n  \
     [[topic]]\n  \
@@ -88,7 +88,7 @@ pub(crate) struct ApplyJson<'a> {
     acls: Vec<ShownAcl>,
     /// The ACLs that `--revoke-unlisted` removes.
     revoked_acls: Vec<ShownAcl>,
-    /// The other ACLs of the file's users that the file does not name. They stay.
+    /// The other ACLs of the file's users and topics that the file does not name. They stay.
     unlisted_acls: Vec<ShownAcl>,
     /// The quotas that change.
     quotas: Vec<ShownQuotaChange<'a>>,

@@ -362,7 +362,7 @@ async fn compare_access(
             ));
         }
         if revokes {
-            kept = acls.revoke_unlisted(&listing.caller);
+            kept = acls.revoke_unlisted(wanted, &listing.caller);
         }
     }
     let needs_quotas = !wanted.quotas.is_empty() || revokes && names_users;

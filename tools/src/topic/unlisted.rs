@@ -14,16 +14,16 @@ use thalweg_operations::queues::QueueDifference;
 
 use super::wanted::TopicFile;
 
-/// The decision about the permissions that the file's users have beyond the file. Such a permission
+/// The decision about the further permissions of the file's users and topics. Such a permission
 /// was deleted from the file, or belongs to another file, and the cluster cannot tell which.
 #[derive(Debug, Args)]
 pub(super) struct UnlistedArgs {
-    /// Revoke the permissions that the file's users have beyond the file; never a denial, or a
-    /// permission of * or of yourself
+    /// Revoke the further permissions of the file's users, and on its topics; never a denial, a
+    /// permission of yourself, or one of * beyond the file's topics
     #[arg(long)]
     pub(super) revoke_unlisted: bool,
-    /// Keep the permissions that the file's users have beyond the file, as files that share a user
-    /// need it; with --revoke-unlisted, only those of * and of yourself
+    /// Keep those permissions, as files that share a user or a topic need it; with
+    /// --revoke-unlisted, only those that it leaves
     #[arg(long)]
     keep_unlisted: bool,
 }
@@ -37,8 +37,9 @@ impl UnlistedArgs {
             return Ok(());
         }
         let hint = if self.revoke_unlisted {
-            "--revoke-unlisted leaves the permissions of * and of yourself: revoke them with \
-             `thalweg acl remove`, list them in the file, or add --keep-unlisted"
+            "--revoke-unlisted leaves your own permissions, and those of * beyond the file's \
+             topics: revoke them with `thalweg acl remove`, list them in the file, or add \
+             --keep-unlisted"
         } else {
             "--revoke-unlisted revokes them; if another file gives them, add --keep-unlisted"
         };
@@ -67,7 +68,7 @@ pub(super) struct KeptEntry {
 pub(super) enum KeptKind {
     /// Its removal would widen rights.
     Denial,
-    /// A permission of the user `*`, on which other teams may depend.
+    /// A permission of the user `*` beyond the file's topics, on which other teams may depend.
     OfEverybody,
     /// A permission of the caller or of a group of its token, whose removal could lock it out.
     OfCaller,
@@ -78,11 +79,11 @@ pub(super) enum KeptKind {
 
 impl KeptKind {
     /// `None` if the ACL may be revoked.
-    pub(super) fn of_acl(acl: &Acl, caller: &[String]) -> Option<Self> {
+    pub(super) fn of_acl(acl: &Acl, wanted: &TopicFile, caller: &[String]) -> Option<Self> {
         if acl.permission == Permission::Deny {
             Some(Self::Denial)
         } else if acl.user == WILDCARD {
-            Some(Self::OfEverybody)
+            (!wanted.has_topic_of(acl)).then_some(Self::OfEverybody)
         } else {
             caller.contains(&acl.user).then_some(Self::OfCaller)
         }

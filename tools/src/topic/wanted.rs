@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde::Deserialize;
 use thalweg_client::TopicName;
-use thalweg_client::access::{Acl, Quota};
+use thalweg_client::access::{Acl, PatternKind, Permission, Quota, ResourceKind};
 use thalweg_config::{TopicOverrides, TopicRule, TopicRuleError};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::queues::{QueueOptions, QueueRequest};
@@ -35,6 +35,16 @@ impl TopicFile {
     pub(super) fn named_users(&self) -> BTreeSet<&str> {
         let of_acls = self.acls.iter().map(|acl| &acl.user);
         self.users.keys().chain(of_acls).map(String::as_str).collect()
+    }
+
+    /// Whether the ACL is a permission on exactly one of the file's topics. It then concerns the
+    /// file even if its user has left the file.
+    pub(super) fn has_topic_of(&self, acl: &Acl) -> bool {
+        let is_named = |topic: &WantedTopic| topic.name == acl.pattern.name;
+        acl.permission == Permission::Allow
+            && acl.pattern.resource == ResourceKind::Topic
+            && acl.pattern.kind == PatternKind::Literal
+            && self.topics.iter().any(is_named)
     }
 }
 

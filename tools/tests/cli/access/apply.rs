@@ -41,7 +41,7 @@ fn acls_and_quotas_are_planned_and_applied() {
         assert!(planned.stdout.contains(text), "{planned:?}");
     }
     assert!(planned.stderr.contains(r#""billing" to read topic "orders""#), "{planned:?}");
-    assert!(!planned.stderr.contains("shipping"), "{planned:?}");
+    assert!(planned.stderr.contains("shipping"), "{planned:?}");
     apply("--keep-unlisted").failed(2, &["use --yes"]);
 
     let made = json_of(&secured, "topic apply file.toml --keep-unlisted --yes");

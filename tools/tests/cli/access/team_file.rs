@@ -161,6 +161,30 @@ fn right_that_leaves_the_file_needs_a_decision() {
 }
 
 #[test]
+fn user_that_leaves_the_file_needs_a_decision() {
+    let secured = start();
+    let may_read = |topic: &str| secured.run(&format!("user can bob read {topic}")).code == 0;
+    secured.add("bob", "--read ledger");
+    for block in [
+        "[[user]]\nname = 'bob'\nread = ['shop.orders']",
+        "[[acl]]\nuser = '*'\noperations = ['read']\ntopics = ['shop.orders']",
+    ] {
+        secured.write("team.toml", format!("{TEAM}{block}"));
+        secured.run("topic apply team.toml --keep-unlisted --yes").good();
+        secured.write("topics.toml", "[[topic]]\nname = 'shop.orders'");
+        secured.run("topic apply topics.toml --revoke-unlisted --yes").good();
+
+        secured.write("team.toml", TEAM);
+        let named = ["read topic \"shop.orders\"", "--revoke-unlisted", "--keep-unlisted"];
+        secured.run("topic apply team.toml --yes").failed(1, &named);
+        secured.run("topic apply team.toml --keep-unlisted --yes").good();
+        assert!(may_read("shop.orders"));
+        secured.run(&format!("{REVOKE} --yes")).good();
+        assert!(!may_read("shop.orders") && may_read("ledger"));
+    }
+}
+
+#[test]
 fn only_unlisted_permissions_of_named_users_are_revoked() {
     let secured = start();
     secured.add("deploy", "--admin");
