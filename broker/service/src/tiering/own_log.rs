@@ -47,6 +47,11 @@ impl OwnLog {
         self.replica.as_ref().is_some_and(|replica| replica.standing == Standing::Sole)
     }
 
+    /// Whether the log waits for its first store, as after the restore of a backup.
+    pub(crate) fn is_restored(&self) -> bool {
+        !self.is_served && self.head.is_none_or(|head| head.last.is_none())
+    }
+
     /// The local replica, if it has the committed records of the next leader.
     pub(crate) fn in_sync_replica(&self) -> Option<&LocalReplica> {
         self.replica.as_ref().filter(|replica| replica.standing != Standing::Outside)

@@ -31,6 +31,8 @@ pub(crate) struct PartitionFacts {
     pub(crate) unread: Range<Offset>,
     /// The offsets of [`OwnLog::below_log_start`], with the cause of their loss.
     pub(crate) below_log_start: Option<HiddenRange>,
+    /// Whether the log is from a backup and has transactions, and the store goes beyond its cut.
+    pub(crate) passes_cut: bool,
 }
 
 impl PartitionFacts {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use thalweg_cluster::Image;
 use thalweg_partition::{Partition, PartitionTable};
+use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TimestampMs, TopicName, TopicPartition};
 use thalweg_runtime::run_blocking;
 use thalweg_storage::{Head, LogReader};
@@ -90,6 +91,7 @@ impl<'a> OwnCopy<'a> {
             lacking: Vec::new(),
             unread: self.blocks.unread(),
             below_log_start: None,
+            passes_cut: false,
         };
         if is_adopted {
             let reader = self.replica.as_ref().map(|replica| replica.reader().clone());
@@ -103,8 +105,23 @@ impl<'a> OwnCopy<'a> {
         } else if is_adopted {
             facts.shared_end = self.shared_end(&chain).await?;
             facts.comparison = self.compare(&chain).await?;
+            facts.passes_cut = self.passes_cut(&chain).await?;
         }
         Ok(facts)
+    }
+
+    async fn passes_cut(&self, chain: &Chain) -> Result<bool, StoreError> {
+        let Some(replica) = &self.replica else { return Ok(false) };
+        if !self.own.is_restored() || !replica.reader().may_have_markers() {
+            return Ok(false);
+        }
+        let stored_end = self.continued.head.remote_end;
+        if stored_end > replica.reader().log_end() {
+            return Ok(true);
+        }
+        // The store may end with the commit of a transaction that the restore has aborted.
+        let last = self.headers_at(replica, chain, stored_end.plus(-1)).await?;
+        Ok(last.is_some_and(|(own, stored)| own.attributes.is_control() && own.crc != stored.crc))
     }
 
     /// Looks only at the offsets that the next leader may delete.
@@ -176,17 +193,27 @@ impl<'a> OwnCopy<'a> {
         Ok(found)
     }
 
+    /// The batches with this offset in the replica and in the store.
+    async fn headers_at(
+        &self,
+        replica: &Partition,
+        chain: &Chain,
+        offset: Offset,
+    ) -> Result<Option<(BatchHeader, BatchHeader)>, StoreError> {
+        let reader = replica.reader().clone();
+        let own = run_blocking(move || reader.batch_at(offset).ok().flatten()).await;
+        let block = readable(self.objects.block_with(chain, offset).await)?;
+        let stored = block.as_ref().and_then(|block| block.headers_from(offset).next());
+        Ok(own.zip(stored))
+    }
+
     async fn history_at(
         &self,
         replica: &Partition,
         chain: &Chain,
         offset: Offset,
     ) -> Result<HistoryComparison, StoreError> {
-        let reader = replica.reader().clone();
-        let own = run_blocking(move || reader.batch_at(offset).ok().flatten()).await;
-        let block = readable(self.objects.block_with(chain, offset).await)?;
-        let stored = block.as_ref().and_then(|block| block.headers_from(offset).next());
-        let (Some(own), Some(stored)) = (own, stored) else {
+        let Some((own, stored)) = self.headers_at(replica, chain, offset).await? else {
             return Ok(HistoryComparison::Unknown);
         };
         // A restore turns the markers of the last commits into abort markers.

@@ -83,6 +83,14 @@ codes! {
          anybody who reaches it could read them",
         "; secure this cluster first, with `thalweg security init`";
 
+    /// Each tiered partition continues as far as it was uploaded. The other topics, and the offsets
+    /// of groups, stay as they were in the backup.
+    PARTIAL_TRANSACTIONS = "partial-transactions", Unknown, RefuseUnlessAccepted,
+        "the store continues {subjects} beyond the backup, so readers may get only a part of the \
+         later transactions, and applications may repeat them",
+        ". To keep transactions whole and give up the later records, restore the backup again \
+         with --without-tiering";
+
     /// The store is an older copy, or another store. The disks may no longer have the records that
     /// only the later catalog lists.
     OUTDATED_CATALOG = "outdated-catalog", Unknown, Refuse,

@@ -574,6 +574,37 @@ fn transaction_across_the_remote_end_stays_committed() {
 
 #[test]
 #[ignore = "slow: runs real processes"]
+fn store_continues_restored_transactions_only_with_consent() {
+    let (site, mut original) = Site::start();
+    let await_saved = |end| wait_for(&|line| run(&original, line), "saved_end", end);
+    OpenProduce::start(&original, "shop", "a").finish().good();
+    await_saved(2);
+    site.back_up(&original);
+    site.restore("level", &[]);
+    run(&site.broker("level", &[]), "remote attach --yes").good();
+
+    // The restore aborts this transaction at the offset of its commit.
+    let open = OpenProduce::start(&original, "shop", "b");
+    site.back_up(&original);
+    open.finish().good();
+    await_saved(4);
+    site.restore("next", &[]);
+    let next = site.broker("next", &[]);
+    let refusal = ["events:0", "[partial-transactions]", "--without-tiering"];
+    run(&next, "remote attach --yes").failed(1, &refusal);
+    OpenProduce::start(&original, "shop", "c").finish().good();
+    await_saved(6);
+    original.kill();
+    run(&next, TAKE_OVER).failed(1, &refusal);
+
+    site.restore("whole", &["--without-tiering"]);
+    assert_eq!(values(&Broker::start(&site.path("whole"))), "a");
+    run(&next, &format!("{TAKE_OVER} --accept partial-transactions")).good();
+    assert_eq!(values(&next), "abc");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
 fn group_beyond_the_markers_of_a_drill_goes_back() {
     let (site, original) = Site::start();
     let committed = OpenProduce::start(&original, "first", "committed");

@@ -41,6 +41,10 @@ pub(super) fn assess(facts: &Facts) -> Assessment {
         if facts.plan.is_adopted {
             verdict.extend(about_records(codes::GAP, topic, *topic_partition, &partition.gap()));
         }
+        if partition.passes_cut {
+            let subject = partition_subject(topic, topic_partition.partition);
+            verdict.add(Finding::new(codes::PARTIAL_TRANSACTIONS, subject));
+        }
     }
     if !facts.are_producers_stopped {
         add_writable(&mut verdict, &facts.plan);

@@ -262,6 +262,7 @@ impl AdoptionWorld {
             comparison: StoreComparison::default(),
             lacking: missing.chain(found.map(|offset| offset..offset.next())).collect(),
             unread: read_end..to_read.end,
+            passes_cut: false,
             below_log_start: below
                 .and_then(|offsets| HiddenRange::new(&topic(), AT, offsets, Hiding::Deleted)),
             own,
