@@ -26,7 +26,7 @@ use super::copy_times::CopyTimes;
 use super::deleted_topics::carry_over;
 use super::earlier::Keeping;
 use super::folder::BackupFolder;
-use super::inventory::{Inventory, export_access};
+use super::inventory::{Inventory, denied_groups, export_access};
 use super::journal::Journal;
 use super::location::Location;
 use super::losses;
@@ -204,6 +204,8 @@ impl CreateArgs {
         let may_miss_topics = self.without_users && self.topics.is_empty();
         let hidden_topics =
             if may_miss_topics { runtime.block_on(count_hidden(admin)) } else { Ok(0) };
+        let denied_groups =
+            if self.without_users { runtime.block_on(denied_groups(admin))? } else { Vec::new() };
         let topics = inventory.topics.iter();
         let facts = InventoryFacts {
             former,
@@ -216,7 +218,9 @@ impl CreateArgs {
             has_settings: inventory.settings.is_some(),
             hidden_groups: runtime.block_on(inventory.hidden_groups(admin, former_groups))?,
             hidden_topics: hidden_topics.map_err(|error| error.to_string()),
+            denied_groups,
             may_read_schemas: inventory.may_read_schemas,
+            mirror_with_transactions: inventory.mirror_with_transactions().cloned(),
             unfinished_commits,
             inexact_queues: inventory.inexact_queues.clone(),
             missing_dead_letter_topics: inventory.missing_dead_letter_topics(),
@@ -250,8 +254,9 @@ impl CreateArgs {
             enforce_new(facts.verdict())?;
             Ok(inventory)
         })?;
-        // The first schema may have been registered during the run.
+        // The first schema, or a mirror's first transaction, may have arrived during the run.
         enforce_new(verdict::of_schemas(inventory.may_read_schemas))?;
+        enforce_new(verdict::of_mirror(inventory.mirror_with_transactions()))?;
         Ok(topics)
     }
 

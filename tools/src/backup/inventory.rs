@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use thalweg_client::access::{AclFilter, Permission, ResourceKind, WILDCARD};
 use thalweg_client::{
     Admin, AdminError, CallError, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic,
     ErrorCode, GroupDetails, GroupProgress, Offset, PartitionIndex, QueueEntries, QueuePartition,
@@ -54,6 +55,8 @@ pub(super) struct Inventory {
     pub(super) may_read_schemas: bool,
     /// The topics that the cluster has deleted since the former run, or during this run.
     pub(super) deleted_topics: BTreeSet<TopicId>,
+    /// The topics of which this run has copied a commit marker.
+    pub(super) topics_with_commits: BTreeSet<TopicId>,
 }
 
 impl Inventory {
@@ -114,6 +117,7 @@ impl Inventory {
             settings: describe_settings(admin).await?,
             may_read_schemas: true,
             deleted_topics: BTreeSet::new(),
+            topics_with_commits: BTreeSet::new(),
         })
     }
 
@@ -255,6 +259,18 @@ impl Inventory {
         self.deleted_topics.extend(deleted);
     }
 
+    /// A mirror with transactions, unless the backup has only one partition, which cannot split
+    /// them.
+    pub(super) fn mirror_with_transactions(&self) -> Option<&TopicName> {
+        let partitions: usize = self.topics.iter().map(|(_, it)| it.partitions.len()).sum();
+        let (mirror, _) = self.topics.iter().find(|(topic, described)| {
+            let has_transactions = self.topics_with_commits.contains(&topic.id)
+                || described.partitions.iter().any(|it| it.may_have_markers);
+            has_transactions && topic.config().is_mirror()
+        })?;
+        (partitions > 1).then_some(&mirror.name)
+    }
+
     /// The dead-letter topics of the queues that this run does not copy.
     pub(super) fn missing_dead_letter_topics(&self) -> Vec<String> {
         let queues = self.groups.iter().filter_map(|group| group.queue.as_ref());
@@ -279,16 +295,41 @@ impl Inventory {
         let known: BTreeSet<&str> = self.groups.iter().map(|it| it.name.as_str()).collect();
         let names = former.iter().map(|it| it.name.as_str());
         let missing: Vec<&str> = names.filter(|name| !known.contains(name)).collect();
-        let mut hidden = Vec::new();
-        for names in missing.chunks(GROUPS_AT_ONCE) {
-            for group in admin.describe_groups(names).await? {
-                if group.error.is_some_and(|error| error.code == ErrorCode::NotAuthorized) {
-                    hidden.push(group.group);
-                }
+        forbidden_groups(admin, &missing).await
+    }
+}
+
+/// The names and prefixes of groups that this user may not describe, or only `*` if it lacks a right
+/// to all groups. A list of groups leaves those out without an error. Denials are found only if the
+/// user may list the ACLs.
+pub(super) async fn denied_groups(admin: &Admin) -> Result<Vec<String>, Failure> {
+    let acls = match admin.list_acls(AclFilter::default()).await {
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return Ok(Vec::new()),
+        Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => Vec::new(),
+        acls => acls?,
+    };
+    // Only an ACL for all groups covers a group of this name.
+    if !forbidden_groups(admin, &[WILDCARD]).await?.is_empty() {
+        return Ok(vec![WILDCARD.to_owned()]);
+    }
+    let denials = acls.iter().filter(|acl| {
+        acl.permission == Permission::Deny && acl.pattern.resource == ResourceKind::Group
+    });
+    let names: BTreeSet<&str> = denials.map(|acl| acl.pattern.name.as_str()).collect();
+    forbidden_groups(admin, &Vec::from_iter(names)).await
+}
+
+/// Those of the `names` that this user may not describe, whether or not such groups exist.
+async fn forbidden_groups(admin: &Admin, names: &[&str]) -> Result<Vec<String>, Failure> {
+    let mut forbidden = Vec::new();
+    for names in names.chunks(GROUPS_AT_ONCE) {
+        for group in admin.describe_groups(names).await? {
+            if group.error.is_some_and(|error| error.code == ErrorCode::NotAuthorized) {
+                forbidden.push(group.group);
             }
         }
-        Ok(hidden)
     }
+    Ok(forbidden)
 }
 
 /// The users, ACLs and quotas; `None` if the cluster has no security.

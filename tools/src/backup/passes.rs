@@ -167,7 +167,7 @@ impl Passes<'_> {
                     if let Some(log) = inventory.queue_logs.get(&source.topic_partition()) {
                         log.check(self.run, source, &copy)?;
                     }
-                    Ok((source.topic_partition(), copy, scan))
+                    Ok((source.topic_partition(), copy, scan, source.topic.config().is_mirror()))
                 })
             })
         };
@@ -178,23 +178,26 @@ impl Passes<'_> {
 
         let deleted = std::mem::take(&mut *deleted.locked());
         let mut copies = Copies::default();
-        for (topic_partition, copy, scan) in copied.into_iter().flatten() {
+        for (topic_partition, copy, scan, is_mirror) in copied.into_iter().flatten() {
+            inventory
+                .topics_with_commits
+                .extend(scan.has_commits().then_some(topic_partition.topic));
             if !deleted.contains(&topic_partition.topic) {
                 copies.partitions.insert(topic_partition, copy);
-                copies.scans.extend(scan.map(|scan| (topic_partition, scan)));
+                // The markers of a mirror belong to the producers of another cluster.
+                copies.scans.extend((!is_mirror).then_some((topic_partition, scan)));
             }
         }
         inventory.remove_deleted(deleted);
         Ok(copies)
     }
 
-    /// Returns no scan for a mirror, whose markers belong to the producers of another cluster.
     fn copy_partition(
         &self,
         source: &PartitionToCopy<'_>,
         earlier: &Copies,
         readings: Option<&Readings>,
-    ) -> Result<(BackedUpPartition, Option<MarkerScan>), Failure> {
+    ) -> Result<(BackedUpPartition, MarkerScan), Failure> {
         let topic_partition = source.topic_partition();
         // The markers of the first pass precede the windows, and those of a new partition follow.
         let window = readings.map_or(i64::MAX..i64::MAX, |readings| {
@@ -207,7 +210,7 @@ impl Passes<'_> {
         } else {
             self.run.copy(source, &mut scan)?
         };
-        Ok((copy, (!source.topic.config().is_mirror()).then_some(scan)))
+        Ok((copy, scan))
     }
 
     /// `None` if the topic is deleted during the run, which `deleted` then remembers.

@@ -15,7 +15,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use thalweg_client::{ClusterId, PartitionIndex, ProducerId, TopicId};
+use thalweg_client::{ClusterId, PartitionIndex, ProducerId, TopicId, TopicName};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{count, printable};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
@@ -126,7 +126,10 @@ pub(super) struct InventoryFacts<'a> {
     pub(super) hidden_groups: Vec<String>,
     /// The number of topics that the run should copy, but that this user may not see.
     pub(super) hidden_topics: Result<usize, String>,
+    /// The names and prefixes of the groups that this user may not see, or `*`.
+    pub(super) denied_groups: Vec<String>,
     pub(super) may_read_schemas: bool,
+    pub(super) mirror_with_transactions: Option<TopicName>,
     /// The producers whose commits still lack markers.
     pub(super) unfinished_commits: BTreeSet<ProducerId>,
     pub(super) inexact_queues: Vec<String>,
@@ -142,6 +145,7 @@ impl InventoryFacts<'_> {
         }
         verdict.extend(of_unfinished_commits(&self.unfinished_commits));
         verdict.extend(of_schemas(self.may_read_schemas));
+        verdict.extend(of_mirror(self.mirror_with_transactions.as_ref()));
         for queue in &self.inexact_queues {
             verdict.add(Finding::new(backup::INEXACT_QUEUE, Subject::Group(printable(queue))));
         }
@@ -154,6 +158,10 @@ impl InventoryFacts<'_> {
         if let Some(hidden @ 1..) = hidden {
             let finding = Finding::new(backup::HIDDEN_TOPICS, Subject::Everything);
             verdict.add(finding.with("topics", count(hidden, "topic")));
+        }
+        for name in &self.denied_groups {
+            let groups = if name == "*" { "all groups".to_owned() } else { printable(name) };
+            verdict.add(Finding::new(backup::UNCOUNTED_GROUPS, Subject::Other(groups)));
         }
         verdict
     }
@@ -211,9 +219,22 @@ pub(super) fn of_schemas(may_read_schemas: bool) -> Verdict {
 
 /// The verdict on the last pass of a run, whose cut may have had a `problem`.
 pub(super) fn of_cut(problem: Option<String>) -> Verdict {
-    let mut verdict = Verdict::default();
-    verdict.checked(backup::PARTIAL_TRANSACTIONS, Subject::Everything, problem.map_or(Ok(()), Err));
-    verdict
+    let remedy = "run the command again, or pause the applications during the run";
+    problem.into_iter().map(|cause| partial_transactions(&cause, remedy)).collect()
+}
+
+/// The verdict on a backup that has this `mirror` with transactions. No cut can be chosen there: a
+/// marker does not tell which partitions its transaction has yet to reach.
+pub(super) fn of_mirror(mirror: Option<&TopicName>) -> Verdict {
+    let remedy = "back up the source instead. A mirror is consistent only after it has caught up \
+                  with a source whose applications are stopped";
+    let cause = |topic| format!("mirror {topic} has transactions only as far as they have arrived");
+    mirror.into_iter().map(|topic| partial_transactions(&cause(topic), remedy)).collect()
+}
+
+fn partial_transactions(cause: &str, remedy: &str) -> Finding {
+    let finding = Finding::new(backup::PARTIAL_TRANSACTIONS, Subject::Everything);
+    finding.with("cause", cause).with("remedy", remedy)
 }
 
 /// The verdict on giving up these topics of the former run.

@@ -84,11 +84,12 @@ codes! {
          written in time",
         "; see `thalweg transaction list` and `thalweg cluster check`, and run the command again";
 
-    /// The run has tried several times to end all copies with the same transactions and offsets.
+    /// The run has tried several times to end all copies with the same transactions and offsets. Or
+    /// the backup has mirrors, in which each partition of a transaction arrives by itself.
     PARTIAL_TRANSACTIONS = "partial-transactions", Unknown, RefuseUnlessAccepted,
         "the backup may have only a part of the latest transactions or their input, because \
          {cause}",
-        "; run the command again, or pause the applications during the run";
+        "; {remedy}";
 
     INEXACT_QUEUE = "inexact-queue", Lost, Report,
         "the backup has only the start offsets of some partitions, so after a restore these \
@@ -107,9 +108,15 @@ codes! {
 
     /// The run could not rule out `hidden-topics`. The role `--monitor` allows that check.
     UNCOUNTED_TOPICS = "uncounted-topics", Unknown, RefuseUnlessAccepted,
-        "the backup has only the topics and groups that this user may see, and there may be \
+        "the backup has only the topics that this user may see, and there may be \
          others: {cause}",
         "", hint: GRANT_OR_NAME;
+
+    /// After a restore, a group without its offsets repeats or skips records.
+    UNCOUNTED_GROUPS = "uncounted-groups", Unknown, RefuseUnlessAccepted,
+        "the backup may lack groups and queues, because this user may not describe {subjects}",
+        "", hint: "let an admin run `thalweg user grant NAME --monitor` and remove the user's \
+         denials";
 
     /// Records were written and deleted between two runs. Update the backup more often than the
     /// topic's retention deletes.

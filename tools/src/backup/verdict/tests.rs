@@ -85,6 +85,8 @@ fn inventory<'a>(former: Option<&'a Manifest>, topics: &[BackedUpTopic]) -> Inve
         has_settings: true,
         hidden_groups: Vec::new(),
         hidden_topics: Ok(0),
+        denied_groups: Vec::new(),
+        mirror_with_transactions: None,
         may_read_schemas: true,
         unfinished_commits: BTreeSet::new(),
         inexact_queues: Vec::new(),

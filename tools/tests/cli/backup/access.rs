@@ -60,7 +60,9 @@ fn other_users_back_up_only_what_they_may_read() {
         .failed(1, &["lacks the right"]);
     let create = "backup create c --without-users --output json";
     secured.run_as("billing", create).failed(1, &["[uncounted-topics]", "--topic"]);
-    let ran = secured.run_as("billing", &format!("{create} --topic orders")).good();
+    let ran = secured
+        .run_as("billing", &format!("{create} --topic orders --accept uncounted-groups"))
+        .good();
     let created = ran.json();
     assert_eq!((&created["topics"], created["users"].is_null()), (&1.into(), true));
     assert!(!ran.stderr.contains("not checked"), "a first backup needs no check: {ran:?}");
@@ -78,6 +80,27 @@ fn other_users_back_up_only_what_they_may_read() {
     secured.run_as("most", create).failed(1, &["lacks 1 topic", "--accept hidden-topics"]);
     let ran = secured.run_as("most", &format!("{create} --accept hidden-topics")).good();
     assert!(ran.stderr.contains("lacks 1 topic"), "{ran:?}");
+}
+
+#[test]
+fn first_backup_lacks_no_group_unnoticed() {
+    let secured = Secured::start();
+    secured.run("topic create orders").good();
+    secured.run("produce orders").good();
+    secured.run("consume orders --group payroll").good();
+    secured.add("backup", "--read *");
+    let create = |words: &str| {
+        let line = format!("backup create {words} --without-users --topic orders --output json");
+        secured.run_as("backup", &line)
+    };
+    create("a").failed(1, &["all groups [uncounted-groups]", "user grant NAME --monitor"]);
+    secured.run("user grant backup --monitor").good();
+    secured.run("acl add other describe --group payroll --deny").good();
+    assert_eq!(create("a").good().json()["groups"], 1);
+
+    secured.run("acl add backup describe --group pay* --deny").good();
+    create("b").failed(1, &["pay [uncounted-groups]"]);
+    assert_eq!(create("b --accept uncounted-groups").good().json()["groups"], 0);
 }
 
 #[test]
@@ -104,7 +127,8 @@ fn user_with_fewer_rights_drops_no_group_and_no_setting() {
     for group in ["billing", "auditors"] {
         secured.run(&format!("consume orders --group {group}")).good();
     }
-    let create = "backup create backup --without-users --topic orders --output json";
+    let create = "backup create backup --without-users --topic orders --output json \
+                  --accept uncounted-groups";
     assert_eq!(secured.run(create).good().json()["groups"], 2);
     secured.run_as("billing", create).failed(1, &["would lose 1 group", "auditors", "--prune"]);
     let pruned = secured.run_as("billing", &format!("{create} --prune")).good().json();
@@ -125,7 +149,7 @@ fn backup_without_its_schemas_is_refused() {
     secured.run("topic create orders").good();
     secured.write("order.avsc", r#""string""#);
     secured.run("schema add orders-value order.avsc").good();
-    secured.add("billing", "--read orders");
+    secured.add("billing", "--read orders --group *");
     let create = "backup create backup --without-users --topic orders --output json";
     secured.run_as("billing", create).failed(1, &["nothing was changed", "--read _schemas"]);
     let ran = secured.run_as("billing", &format!("{create} --accept hidden-schemas")).good();

@@ -4,8 +4,8 @@ use thalweg_client::Client;
 use thalweg_protocol::ProducerId;
 use tokio::runtime::Runtime;
 
-use super::Site;
 use super::copier::{Copier, in_transaction, mirror, record};
+use super::{Site, values};
 
 #[test]
 fn restored_mirror_has_its_offsets_and_takes_writes() {
@@ -37,4 +37,25 @@ fn restored_mirror_has_its_offsets_and_takes_writes() {
         );
         runtime.block_on(copier.promote());
     }
+}
+
+#[test]
+fn standby_with_transactions_is_backed_up_only_with_consent() {
+    let source = Site::start();
+    let standby = Site::start();
+    let copy = || standby.run(&format!("migrate --once --from {}", source.broker.address)).good();
+    source.run("topic create events --partitions 2").good();
+    source.produce("events", "plain\n");
+    copy();
+    standby.run("backup create backup").good();
+
+    source.produce("events --transaction shop", "one\ntwo\n");
+    assert_eq!(values(&source.broker, "events").lines().count(), 3);
+    copy();
+    let refusal = ["mirror events", "[partial-transactions]", "back up the source"];
+    standby.run("backup create backup").failed(1, &refusal);
+    source.run("backup create backup").good();
+    standby.run("backup create backup --accept partial-transactions").good();
+    // An update that copies no marker has the same transactions.
+    standby.run("backup create backup").failed(1, &refusal);
 }

@@ -248,7 +248,7 @@ fn each_caller_decodes_with_its_own_rights() {
     assert_eq!(record("ada")["value"], r#"{"id":7}"#);
     assert_eq!(record("bob")["value"].as_str().unwrap().as_bytes(), framed(1, &avro_long(7)));
 
-    let backup = "backup create backup --topic orders --without-users";
+    let backup = "backup create backup --topic orders --without-users --accept uncounted-groups";
     let ran = secured.run_as("ada", &format!("{backup} --accept hidden-schemas")).good();
     assert!(ran.stderr.contains("may not read topic _schemas"), "{ran:?}");
     secured.run("user grant ada --read _schemas --monitor").good();
