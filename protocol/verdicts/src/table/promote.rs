@@ -27,6 +27,12 @@ codes! {
     GROUP_PARTLY_COPIED = "group-partly-copied", Lost, RefuseUnlessAccepted,
         "group {group} does not get its offsets in topic {topic}, which has no running mirror",
         "; copy that topic, too, or name the group with --exclude-group";
+    /// A group that has moved, and is stopped or assigns its partitions itself, looks the same.
+    IDLE_GROUP_AHEAD = "idle-group-ahead", Unknown, RefuseUnlessAccepted,
+        "group {group} has no members, but is further here than in the source; after a rehearsal \
+         it would skip records, as in partition {partition} of topic {topic} from offset {offset} on",
+        ". To take the source's offsets, run `thalweg group delete-offsets`. If the group has \
+         moved, start it here";
     /// The group still runs in the source, in a topic that stays a mirror.
     GROUP_OUTRUNS_MIRROR = "group-outruns-mirror", Harmless, Warn,
         "group {group} does not get its last offsets, because the mirror of topic {topic} has not \

@@ -71,7 +71,7 @@ codes! {
          record the copy in topic {state_topic}",
         GROUP_REMEDY;
     /// A rehearsal after the group's last commit in the source leaves the same offsets as a move.
-    /// Only you can tell them apart.
+    /// Only you can tell them apart. If the group has no members, `promote` refuses.
     GROUP_AHEAD = "group-ahead", Unknown, Report,
         "group {group} is further here than in the source, which is right if it has moved; after a \
          rehearsal it skips the rehearsed records, as in partition {partition} of topic {topic} \

@@ -131,7 +131,7 @@ impl Moves<'_> {
         audit.verdict.extend(self.withheld(facts.group, theirs));
         audit.verdict.extend(uncompared_letters(self.inventory, name, theirs, exported));
         audit.verdict.extend(ours.and_then(|ours| self.unlisted(ours, theirs)));
-        audit.verdict.extend(ours.and_then(|ours| self.ahead(ours, theirs, exported)));
+        audit.verdict.extend(ours.map_or_default(|ours| self.ahead(ours, theirs, exported)));
         let stored: MovedGroup = self.state.get(self.source, name).unwrap_or_default();
         let mut offsets =
             OffsetComparison { group: name, ours, moved: stored.clone(), equal: BTreeMap::new() };
@@ -189,13 +189,14 @@ impl Moves<'_> {
         ours.members.is_empty().then_some(finding)
     }
 
-    /// The finding about a group that has read further in a mirror than in the source.
+    /// A finding for each mirror in which a group has read further than in the source. A promotion
+    /// needs their detail `members`.
     fn ahead(
         &self,
         ours: &DescribedGroup,
         theirs: &GroupOffsets,
         exported: &[Jobs],
-    ) -> Option<Finding> {
+    ) -> Vec<Finding> {
         let is_ahead = |there: &&GroupOffset| {
             let Some(here) = commit_in(ours, there) else { return false };
             let reaches = Reaches::of(there, ours, exported);
@@ -203,9 +204,14 @@ impl Moves<'_> {
                 && here.leader_epoch != LeaderEpoch::COPIED
                 && (here.committed > there.offset || reaches.is_some_and(|it| it.ours > it.theirs))
         };
-        let GroupOffset { topic, partition, offset, .. } = theirs.offsets.iter().find(is_ahead)?;
-        let finding = about_group(verify::GROUP_AHEAD, &ours.group).with("topic", topic);
-        Some(finding.with("partition", partition).with("offset", offset))
+        let mut topics = BTreeSet::new();
+        let firsts = theirs.offsets.iter().filter(is_ahead).filter(|it| topics.insert(&it.topic));
+        let findings = firsts.map(|GroupOffset { topic, partition, offset, .. }| {
+            let finding = about_group(verify::GROUP_AHEAD, &ours.group).with("topic", topic);
+            let finding = finding.with("partition", partition).with("offset", offset);
+            finding.with("members", ours.members.len())
+        });
+        findings.collect()
     }
 }
 

@@ -59,6 +59,9 @@ impl Audited<'_> {
         let mut verdict = self.topics_left();
         for finding in self.audit.findings() {
             verdict.extend(match &finding.subject {
+                Subject::Group(_) if self.may_be_rehearsal(finding) => {
+                    Some(finding.under(promote::IDLE_GROUP_AHEAD))
+                }
                 Subject::Group(_) => Some(finding.clone()),
                 Subject::Topic(topic) => {
                     (wanted.has(topic) && !is_difference(finding)).then(|| finding.clone())
@@ -73,6 +76,14 @@ impl Audited<'_> {
             });
         }
         verdict
+    }
+
+    /// Whether the finding is about a group without members that is ahead in a mirror of this
+    /// promotion. Afterwards the group could no longer get the source's offsets.
+    fn may_be_rehearsal(&self, finding: &Finding) -> bool {
+        finding.code == verify::GROUP_AHEAD
+            && finding.detail("members") == Some("0")
+            && self.topics.iter().any(|topic| finding.detail("topic") == Some(topic.as_str()))
     }
 
     /// The wanted topics of the source that this promotion leaves behind. They may have been

@@ -76,6 +76,29 @@ fn rehearsed_group_is_no_moved_group() {
 
 #[test]
 #[ignore = "slow: a promotion watches the source for 3 s"]
+fn idle_group_that_is_ahead_prevents_the_promotion() {
+    let pair = with_orders();
+    run(&pair.source, "topic create audits -p 1").good();
+    produce(&pair.source, "audits", "0\n1\n2\n").good();
+    for topic in ["audits", "orders"] {
+        reset(&pair.source, "billing", topic, 1);
+    }
+    pair.migrate("--once").good();
+    for topic in ["audits", "orders"] {
+        reset(&pair.target, "billing", topic, 3);
+    }
+    pair.migrate("verify").good();
+    pair.migrate("promote orders --yes").failed(1, &["[idle-group-ahead]", "delete-offsets"]);
+    run(&pair.target, "group delete-offsets billing --topic orders --yes").good();
+    pair.migrate("promote orders --yes").good();
+    assert_eq!(run(&pair.target, "consume orders --group billing").good().stdout, "1\n2\n");
+
+    pair.migrate("promote audits --yes").failed(1, &["[idle-group-ahead]"]);
+    pair.migrate("promote audits --yes --accept idle-group-ahead").good();
+}
+
+#[test]
+#[ignore = "slow: a promotion watches the source for 3 s"]
 fn promotion_of_the_output_copies_the_offsets_of_the_input() {
     let pair = with_orders();
     run(&pair.source, "topic create receipts audits -p 1").good();
