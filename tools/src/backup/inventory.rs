@@ -299,9 +299,9 @@ impl Inventory {
     }
 }
 
-/// The names and prefixes of groups that this user may not describe, or only `*` if it lacks a right
-/// to all groups. A list of groups leaves those out without an error. Denials are found only if the
-/// user may list the ACLs.
+/// The names and prefixes of groups that this user may not describe, or only `*` if it lacks a
+/// right to all groups. A list of groups leaves those out without an error. Denials are found only
+/// if the user may list the ACLs.
 pub(super) async fn denied_groups(admin: &Admin) -> Result<Vec<String>, Failure> {
     let acls = match admin.list_acls(AclFilter::default()).await {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return Ok(Vec::new()),

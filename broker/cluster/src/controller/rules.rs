@@ -44,7 +44,7 @@ pub struct Rules {
     pub has_other_registry: bool,
     /// Whether the broker belongs to a test, and accepts no other broker.
     pub stays_alone: bool,
-    /// Whether the cluster needs a choice of open access, because no setting of the broker makes it.
+    /// False if the broker's settings choose open access.
     pub needs_access_choice: bool,
     /// The first producer id if the cluster is new.
     pub producer_id_first: ProducerId,

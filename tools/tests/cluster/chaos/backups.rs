@@ -33,6 +33,9 @@ const TIMEOUTS: [&str; 2] = ["30s", "1s"];
 /// may cause that.
 const LOSS_HINTS: [&str; 2] = ["--prune", "--skip-damaged"];
 
+/// The mirror [`LEDGER`] has transactions.
+const MIRRORED: &str = "--accept=partial-transactions";
+
 const GROUPS: [&str; 5] =
     [readers::GROUP, copiers::GROUP, workers::GROUP, mirrors::QUEUE, source::GROUP];
 
@@ -57,7 +60,7 @@ impl Backups {
         let keys = cluster.keys().cloned();
         let path = folder.clone();
         let create = move |timeout: &str| {
-            let args = ["backup", "create", path.to_str().unwrap(), "--timeout", timeout];
+            let args = ["backup", "create", path.to_str().unwrap(), "--timeout", timeout, MIRRORED];
             command(&addresses, keys.as_ref(), &args)
         };
         let admin = cluster.client().admin();
@@ -138,7 +141,9 @@ impl Backup {
         say(&format!("the restored backup has {equal} equal records, and decodes its {jobs} jobs"));
 
         // The failed runs have left nothing that stops the next run.
-        cluster.run(&["backup", "create", self.folder.to_str().unwrap(), "--timeout", "1m"]).good();
+        cluster
+            .run(&["backup", "create", self.folder.to_str().unwrap(), "--timeout", "1m", MIRRORED])
+            .good();
         run(thalweg().args(["backup", "verify"]).arg(&self.folder), b"").good();
     }
 }
