@@ -151,8 +151,8 @@ pub use probe_turns::ProbeTurns;
 pub use purging::{Purge, PurgeFacts, PurgeReason, TrashOnDisk, due_purges};
 pub use raft::{
     Applied, CommittedEntries, Inbox, InboxError, PieceError, ProposedChange, Quorum, QuorumError,
-    QuorumLog, QuorumOptions, RaftLog, RemoteVoter, Types, VoterLink, VoterNetwork, check_folder,
-    check_voter_log, forget_vote, has_vote, take_over_entries,
+    QuorumLog, QuorumOptions, RaftLog, RemoteVoter, SnapshotData, Types, VoterLink, VoterNetwork,
+    check_folder, check_voter_log, forget_vote, has_vote, take_over_entries,
 };
 pub use registering::{Registering, RegisteringStep};
 pub use replies::Replies;

@@ -141,8 +141,8 @@ defects! {
     ApplySuperseded = "apply-superseded",
     /// Support the election of a voter that lacks entries, and so cannot win.
     SupportShorterLog = "support-shorter-log",
-    /// Change the voters as a leader that has left them, which makes Raft panic.
-    LeaverChangesVoters = "leaver-changes-voters",
+    /// Panic in the task of Raft when it stores an entry that changes the voters.
+    RaftPanics = "raft-panics",
     /// Hold an election without asking for support, also as a voter that is cut off.
     ElectWithoutSupport = "elect-without-support",
     /// Let a voter that has lost its log vote under its former identity.

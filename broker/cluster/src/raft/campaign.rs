@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use openraft::async_runtime::WatchReceiver;
 use thalweg_runtime::Monotonic;
 use thalweg_safeguards::defects::{Defect, planted};
 use tokio::time::{Instant, MissedTickBehavior, timeout_at};
@@ -51,8 +52,8 @@ async fn send_heartbeats(node: &RaftNode, calls: &dyn BrokerLink) {
         }
         node.review();
         if let Some(vote) = node.leading_vote() {
-            // The heartbeats of `openraft` find the entries that a voter lacks, but wait behind
-            // syncs and large entries.
+            // The heartbeats of `openraft` find the entries that a voter lacks. But each waits for
+            // the answer to the last one, and both nodes may be waiting for their disks.
             drop(node.raft.trigger().heartbeat().await);
             let keep_alive = |voter| node.network.keep_alive(voter, vote).boxed();
             messages.extend(node.others().into_iter().map(keep_alive));
@@ -107,7 +108,8 @@ async fn hold_election(node: &RaftNode, voters: &Voters, calls: &dyn BrokerLink)
         tracing::info!("no controller answers: asking the voters to elect this broker");
         state.elections().stood(state.now(), node.others().len(), fastrand::f64());
         state.leadership().stood();
-        drop(node.raft.trigger().elect().await);
+        let asks_for_support = false;
+        drop(node.raft.trigger().elect(asks_for_support).await);
     } else {
         state.elections().unsupported(state.now(), fastrand::f64());
     }

@@ -3,8 +3,8 @@
 //! A candidate first asks for *support*, which is Raft's pre-vote and raises no term. With a
 //! majority it *stands*: it asks for votes. Its *turn* is its place among the possible candidates.
 //!
-//! Pure. `openraft` draws its timeout once for each process, so two voters with similar ones can
-//! split their votes again and again. Here each attempt has a delay of its own.
+//! Pure. The timer of `openraft` knows only silence, and would wait for it also after a leader has
+//! resigned or ended. Each attempt has a delay of its own, so that votes are not split repeatedly.
 //!
 //! | the leader | elections |
 //! |---|---|
@@ -28,8 +28,8 @@ use thalweg_safeguards::defects::{Defect, planted};
 
 use crate::metadata::entry_id::LastEntry;
 
-/// The time after the leader's last message in which `openraft` rejects every vote.
-pub(super) const LEASE: Duration = Duration::from_millis(300);
+/// The time after the leader's last message in which a voter supports and elects no other one.
+const LEASE: Duration = Duration::from_millis(300);
 
 /// The election timeout for a leader whose process may still run.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(1);
@@ -131,6 +131,11 @@ impl Elections {
         now.since(self.last_message) >= SILENCE_MAX
     }
 
+    /// Whether the leader has sent a message within [`LEASE`].
+    pub(super) fn is_leased(&self, now: Monotonic) -> bool {
+        now.since(self.last_message) < LEASE
+    }
+
     /// Decides whether this voter supports the election of another one, and if so, postpones its
     /// own.
     ///
@@ -147,7 +152,7 @@ impl Elections {
             Attempt::Asking { since } => turn == 0 && now.since(since) < INSISTING_MAX,
             Attempt::Standing { .. } => now < self.not_before,
         };
-        if !has_all_entries || now.since(self.last_message) < LEASE || goes_first && theirs == own {
+        if !has_all_entries || self.is_leased(now) || goes_first && theirs == own {
             return false;
         }
         if !std::mem::replace(&mut self.has_given_way, true) {

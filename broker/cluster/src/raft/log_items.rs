@@ -6,12 +6,14 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use openraft::{EntryPayload, LeaderId};
+use openraft::EntryPayload;
+use openraft::type_config::alias::EntryPayloadOf;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 
 use super::log_content::{LogContent, LogContentChange};
 use super::types::{
-    LogId, ProposedChange, RaftEntry, Vote, log_id, membership, metadata_index, term, voters,
+    LogId, ProposedChange, RaftEntry, Vote, log_id, membership, metadata_index, open_vote, term,
+    voted_for, voters,
 };
 use crate::log::frames::{checked, damaged, frame, read_frame, refuse_damage, with_checksum};
 use crate::log::stored_error::StoredError;
@@ -73,7 +75,7 @@ fn encode_item(item: &LogContentChange, writer: &mut Writer) {
         LogContentChange::Vote(vote) => {
             writer.u8(VOTE);
             Term::new(vote.leader_id.term).encode(writer);
-            vote.leader_id.voted_for.encode(writer);
+            voted_for(vote).encode(writer);
             vote.committed.encode(writer);
         }
         LogContentChange::Entry(entry) => {
@@ -164,13 +166,13 @@ fn decode_head(bytes: &Bytes) -> Result<VoterId, StoredError> {
 
 fn decode_item(reader: &mut Reader) -> Result<LogContentChange, DecodeError> {
     Ok(match reader.u8("item")? {
-        VOTE => LogContentChange::Vote(Vote {
-            leader_id: LeaderId {
-                term: Term::decode(reader, "term of a vote")?.get(),
-                voted_for: MetadataField::decode(reader, "vote")?,
-            },
-            committed: MetadataField::decode(reader, "result of a vote")?,
-        }),
+        VOTE => {
+            let term = Term::decode(reader, "term of a vote")?;
+            let voter: Option<VoterId> = MetadataField::decode(reader, "vote")?;
+            let committed = MetadataField::decode(reader, "result of a vote")?;
+            let vote = voter.map_or_else(|| open_vote(term), |voter| Vote::new(term.get(), voter));
+            LogContentChange::Vote(Vote { committed, ..vote })
+        }
         ENTRY => {
             let log_id = decode_id(reader)?;
             LogContentChange::Entry(RaftEntry { log_id, payload: decode_payload(reader)? })
@@ -183,7 +185,7 @@ fn decode_item(reader: &mut Reader) -> Result<LogContentChange, DecodeError> {
     })
 }
 
-fn decode_payload(reader: &mut Reader) -> Result<EntryPayload<super::Types>, DecodeError> {
+fn decode_payload(reader: &mut Reader) -> Result<EntryPayloadOf<super::Types>, DecodeError> {
     Ok(match reader.u8("entry")? {
         BLANK => EntryPayload::Blank,
         CHANGE => EntryPayload::Normal(ProposedChange(MetadataField::decode(reader, "change")?)),
@@ -222,7 +224,7 @@ mod tests {
         log_id(EntryId { index, term: Term::new(term), checksum: 0 }).unwrap()
     }
 
-    fn entry(log_id: LogId, payload: EntryPayload<crate::raft::Types>) -> LogContentChange {
+    fn entry(log_id: LogId, payload: EntryPayloadOf<crate::raft::Types>) -> LogContentChange {
         LogContentChange::Entry(RaftEntry { log_id, payload })
     }
 
@@ -244,10 +246,7 @@ mod tests {
             ],
             vec![
                 LogContentChange::TruncatedFrom(8),
-                LogContentChange::Vote(Vote {
-                    leader_id: LeaderId { term: 3, voted_for: None },
-                    committed: false,
-                }),
+                LogContentChange::Vote(open_vote(Term::new(3))),
                 entry(id(3, 8), EntryPayload::Membership(membership(&voters).membership().clone())),
             ],
         ]

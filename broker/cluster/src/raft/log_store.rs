@@ -1,13 +1,14 @@
 //! The log of a voter, as `openraft` uses it.
 
 use std::fmt::Debug;
+use std::io;
 use std::ops::RangeBounds;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::storage::{LogFlushed, RaftLogStorage};
-use openraft::{AnyError, LeaderId, LogState, OptionalSend, RaftLogReader, StorageIOError};
+use openraft::storage::{IOFlushed, RaftLogStorage};
+use openraft::{EntryPayload, LogIdOptionExt, LogState, OptionalSend, RaftLogReader};
 use thalweg_runtime::Monotonic;
 use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_storage::fs::FileSystem;
@@ -16,8 +17,8 @@ use tokio::sync::oneshot;
 use super::log_content::{LogContent, LogContentChange, bytes_of};
 use super::log_file::LogFile;
 use super::log_writer::{ChangeResultSender, LogWriter};
-use super::types::{LogId, RaftEntry, StorageError, Types, Vote, log_id, metadata_index, term};
-use crate::log::log_folder::io;
+use super::types::{LogId, RaftEntry, Types, Vote, log_id, metadata_index, open_vote, term};
+use crate::log::log_folder;
 use crate::log::metadata_log::MetadataLogError;
 use crate::metadata::entry_id::{EntryId, LastEntry, Term};
 use crate::metadata::voters::VoterId;
@@ -55,8 +56,7 @@ impl RaftLog {
         let mut content = LogContent::default();
         // The broker that kept the metadata alone was the leader of the last term. Elections use
         // later ones.
-        let leader_id = LeaderId { term: last.term.get(), voted_for: None };
-        let vote = (last.term > Term::default()).then_some(Vote { leader_id, committed: false });
+        let vote = (last.term > Term::default()).then(|| open_vote(last.term));
         let purged = log_id(last).map(LogContentChange::PurgedUpTo);
         for item in purged.into_iter().chain(vote.map(LogContentChange::Vote)) {
             content.apply(item).expect("a vote and a purge always fit");
@@ -71,8 +71,8 @@ impl RaftLog {
     /// Ends the term that this voter led before its restart; its vote in that term stays. If its
     /// disk is an older copy, it would otherwise write other entries under the ids of those that it
     /// has lost.
-    pub(super) async fn end_leadership(&self) -> Result<(), AnyError> {
-        let is_own = |vote: &Vote| vote.committed && vote.leader_id.voted_for == Some(self.voter);
+    pub(super) async fn end_leadership(&self) -> io::Result<()> {
+        let is_own = |vote: &Vote| vote.committed && vote.leader_id.voted_for == self.voter;
         let Some(vote) = self.vote().filter(is_own) else { return Ok(()) };
         self.change(LogContentChange::Vote(Vote { committed: false, ..vote })).await
     }
@@ -80,12 +80,20 @@ impl RaftLog {
     /// Raises the vote to `term`, that of the last committed entry. If this log is an older copy,
     /// the voter would otherwise confirm the entries of a deposed leader. It cannot vote twice in
     /// that term: every candidate lacks the entry.
-    pub async fn raise_term(&self, term: Term) -> Result<(), AnyError> {
+    pub async fn raise_term(&self, term: Term) -> io::Result<()> {
         if self.vote().map_or(0, |vote| vote.leader_id.term) >= term.get() {
             return Ok(());
         }
-        let leader_id = LeaderId { term: term.get(), voted_for: None };
-        self.change(LogContentChange::Vote(Vote { leader_id, committed: false })).await
+        self.change(LogContentChange::Vote(open_vote(term))).await
+    }
+
+    /// Removes all entries if the copy of the metadata, which ends with `applied`, has overtaken
+    /// them. A deposed leader may have left more entries than the copy has, and `openraft` would
+    /// refuse such a log as damaged.
+    pub(super) async fn catch_up(&self, applied: Option<LogId>) -> io::Result<()> {
+        let last = self.writer.read(LogContent::last);
+        let Some(applied) = applied.filter(|id| Some(*id) > last) else { return Ok(()) };
+        self.change(LogContentChange::PurgedUpTo(applied)).await
     }
 
     /// The last vote, even if it is not synced yet.
@@ -117,7 +125,8 @@ impl RaftLog {
     fn start(file: LogFile, content: LogContent) -> Result<Self, MetadataLogError> {
         let voter = file.voter();
         let path = file.path().to_owned();
-        let writer = io(&path, "start the thread that writes", LogWriter::start(file, content))?;
+        let writer =
+            log_folder::io(&path, "start the thread that writes", LogWriter::start(file, content))?;
         Ok(Self { voter, writer: Arc::new(writer) })
     }
 
@@ -125,12 +134,12 @@ impl RaftLog {
     fn change(
         &self,
         item: LogContentChange,
-    ) -> impl Future<Output = Result<(), AnyError>> + Send + use<> {
+    ) -> impl Future<Output = io::Result<()>> + Send + use<> {
         let (sender, synced) = oneshot::channel();
         self.writer.submit(vec![item], ChangeResultSender::Synced(sender));
         async move {
-            let result = synced.await.map_err(AnyError::error)?;
-            result.map_err(AnyError::error)
+            let result = synced.await.map_err(io::Error::other)?;
+            result.map_err(io::Error::other)
         }
     }
 }
@@ -139,15 +148,19 @@ impl RaftLogReader<Types> for RaftLog {
     async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: R,
-    ) -> Result<Vec<RaftEntry>, StorageError> {
+    ) -> io::Result<Vec<RaftEntry>> {
         Ok(self.writer.read(|content| content.read(range).cloned().collect()))
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        Ok(self.vote())
     }
 
     async fn limited_get_log_entries(
         &mut self,
         start: u64,
         end: u64,
-    ) -> Result<Vec<RaftEntry>, StorageError> {
+    ) -> io::Result<Vec<RaftEntry>> {
         let mut bytes = 0;
         let fits = |entry: &&RaftEntry| {
             let is_first = bytes == 0;
@@ -161,7 +174,7 @@ impl RaftLogReader<Types> for RaftLog {
 impl RaftLogStorage<Types> for RaftLog {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
         let state = |content: &LogContent| LogState {
             last_purged_log_id: content.purged(),
             last_log_id: content.last(),
@@ -173,39 +186,33 @@ impl RaftLogStorage<Types> for RaftLog {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let synced = self.change(LogContentChange::Vote(*vote));
         if planted(Defect::AckVoteBeforeSync) {
             return Ok(());
         }
-        synced.await.map_err(|error| StorageIOError::write_vote(error).into())
+        synced.await
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        Ok(self.vote())
-    }
-
-    async fn append<I>(
-        &mut self,
-        entries: I,
-        callback: LogFlushed<Types>,
-    ) -> Result<(), StorageError>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> io::Result<()>
     where
         I: IntoIterator<Item = RaftEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let items = entries.into_iter().map(LogContentChange::Entry).collect();
+        let entries = entries.into_iter().inspect(|entry| {
+            let names_voters = matches!(entry.payload, EntryPayload::Membership(_));
+            assert!(!(names_voters && planted(Defect::RaftPanics)), "a planted defect");
+        });
+        let items = entries.map(LogContentChange::Entry).collect();
         self.writer.submit(items, ChangeResultSender::Flushed(callback));
         Ok(())
     }
 
-    async fn truncate(&mut self, from: LogId) -> Result<(), StorageError> {
-        let synced = self.change(LogContentChange::TruncatedFrom(from.index));
-        synced.await.map_err(|error| StorageIOError::write_logs(error).into())
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        self.change(LogContentChange::TruncatedFrom(last.next_index())).await
     }
 
-    async fn purge(&mut self, up_to: LogId) -> Result<(), StorageError> {
-        let synced = self.change(LogContentChange::PurgedUpTo(up_to));
-        synced.await.map_err(|error| StorageIOError::write_logs(error).into())
+    async fn purge(&mut self, up_to: LogId) -> io::Result<()> {
+        self.change(LogContentChange::PurgedUpTo(up_to)).await
     }
 }

@@ -1,8 +1,9 @@
 //! The thread that writes a voter's log, and the content that all others read.
 //!
 //! A change can be read as soon as it is submitted, and is confirmed after its sync. Changes that
-//! wait are synced together. Raft waits for each change before it submits the next one, so the
-//! queue stays short.
+//! wait are synced together, and all are confirmed in their order. Raft does not wait for the sync
+//! of entries. The queue is still bounded: a leader sends the next entries after the answer, which
+//! follows the sync, and each node waits for the purge of its oldest entries.
 //!
 //! Raft never recovers from an error of its log. So a full disk is not reported as an error: the
 //! thread waits until there is space.
@@ -13,7 +14,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use openraft::storage::LogFlushed;
+use openraft::storage::IOFlushed;
 use thalweg_runtime::{Monotonic, Operations};
 use thalweg_safeguards::MutexExt;
 use tokio::sync::oneshot;
@@ -28,7 +29,7 @@ const SPACE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Receives the result of a change.
 pub(super) enum ChangeResultSender {
-    Flushed(LogFlushed<Types>),
+    Flushed(IOFlushed<Types>),
     Synced(oneshot::Sender<Result<(), String>>),
 }
 
@@ -199,9 +200,8 @@ impl ChangeResultSender {
     fn send(self, result: Result<(), &str>) {
         match self {
             Self::Flushed(callback) => {
-                callback.log_io_completed(
-                    result.map_err(|failure| io::Error::other(failure.to_owned())),
-                );
+                callback
+                    .io_completed(result.map_err(|failure| io::Error::other(failure.to_owned())));
             }
             // Nobody waits any more if Raft was stopped.
             Self::Synced(sender) => drop(sender.send(result.map_err(str::to_owned))),
@@ -219,6 +219,7 @@ impl Drop for Ending<'_> {
             state.failure.get_or_insert_with(|| "the log of the voter is closed".to_owned());
         let failure = failure.clone();
         let waiting = std::mem::take(&mut state.waiting);
+        state.is_writing = false;
         drop(state);
         for change in waiting {
             change.confirmation.send(Err(&failure));

@@ -7,13 +7,17 @@
 #![expect(unreachable_pub, reason = "the macros declare all encoded types as public")]
 
 use bytes::Bytes;
+use openraft::EntryPayload;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, VoteRequest, VoteResponse,
 };
-use openraft::{CommittedLeaderId, EmptyNode, Entry, EntryPayload, LeaderId, SnapshotMeta, Vote};
+use openraft::vote::leader_id_std::CommittedLeaderId;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 
-use super::types::{self, LogId, ProposedChange, StoredMembership, Types};
+use super::types::{
+    self, LogId, ProposedChange, RaftEntry, Snapshot, SnapshotData, SnapshotMeta, StoredMembership,
+    Types, Vote,
+};
 use crate::metadata::entry_id::{EntryId, MetadataIndex, Term};
 use crate::metadata::field::{MetadataField, fields, variants};
 use crate::metadata::record::QUORUM_SINCE;
@@ -195,10 +199,10 @@ impl TryFrom<LogPosition> for Option<LogId> {
     }
 }
 
-impl From<Vote<VoterId>> for CurrentVote {
-    fn from(vote: Vote<VoterId>) -> Self {
+impl From<Vote> for CurrentVote {
+    fn from(vote: Vote) -> Self {
         let term = Term::new(vote.leader_id.term);
-        match vote.leader_id.voted_for {
+        match types::voted_for(&vote) {
             None => Self::Open { term },
             Some(voter) if vote.committed => Self::Leader { term, voter },
             Some(voter) => Self::Candidate { term, voter },
@@ -206,16 +210,13 @@ impl From<Vote<VoterId>> for CurrentVote {
     }
 }
 
-impl TryFrom<CurrentVote> for Vote<VoterId> {
+impl TryFrom<CurrentVote> for Vote {
     type Error = DecodeError;
 
     fn try_from(vote: CurrentVote) -> Result<Self, DecodeError> {
         let checked = |term: Term| checked(term.get(), "CurrentVote.term");
         Ok(match vote {
-            CurrentVote::Open { term } => {
-                let leader_id = LeaderId { term: checked(term)?, voted_for: None };
-                Self { leader_id, committed: false }
-            }
+            CurrentVote::Open { term } => types::open_vote(Term::new(checked(term)?)),
             CurrentVote::Candidate { term, voter } => Self::new(checked(term)?, voter),
             CurrentVote::Leader { term, voter } => Self::new_committed(checked(term)?, voter),
         })
@@ -227,7 +228,7 @@ impl From<AppendEntriesRequest<Types>> for AppendEntries {
         let leader_id = request.vote.leader_id;
         Self {
             term: Term::new(leader_id.term),
-            leader: leader_id.voted_for.unwrap_or_default(),
+            leader: leader_id.voted_for,
             previous: request.prev_log_id.into(),
             entries: request.entries.into_iter().map(LogEntry::from).collect(),
             committed: request.leader_commit.into(),
@@ -257,8 +258,8 @@ impl TryFrom<AppendEntries> for AppendEntriesRequest<Types> {
     }
 }
 
-impl From<Entry<Types>> for LogEntry {
-    fn from(entry: Entry<Types>) -> Self {
+impl From<RaftEntry> for LogEntry {
+    fn from(entry: RaftEntry) -> Self {
         let content = match entry.payload {
             EntryPayload::Blank => EntryContent::Blank,
             EntryPayload::Normal(ProposedChange(change)) => EntryContent::Change { change },
@@ -272,7 +273,7 @@ impl From<Entry<Types>> for LogEntry {
 
 impl LogEntry {
     /// The entry with the index that Raft gives it.
-    fn at(self, index: u64) -> Result<Entry<Types>, DecodeError> {
+    fn at(self, index: u64) -> Result<RaftEntry, DecodeError> {
         let payload = match self.content {
             EntryContent::Blank => EntryPayload::Blank,
             EntryContent::Change { change } => EntryPayload::Normal(ProposedChange(change)),
@@ -284,8 +285,8 @@ impl LogEntry {
                 EntryPayload::Membership(membership(&voters)?.membership().clone())
             }
         };
-        let leader_id = CommittedLeaderId::new(self.term.get(), VoterId::default());
-        Ok(Entry { log_id: LogId::new(leader_id, index), payload })
+        let leader_id = CommittedLeaderId::new(self.term.get());
+        Ok(RaftEntry { log_id: LogId::new(leader_id, index), payload })
     }
 }
 
@@ -298,59 +299,73 @@ fn membership(voters: &Voters) -> Result<StoredMembership, DecodeError> {
     Ok(types::membership(voters))
 }
 
-impl From<AppendEntriesResponse<VoterId>> for AppendReply {
-    fn from(response: AppendEntriesResponse<VoterId>) -> Self {
-        match response {
-            AppendEntriesResponse::Success => Self::Appended,
-            AppendEntriesResponse::PartialSuccess(last) => Self::AppendedUpTo { last: last.into() },
-            AppendEntriesResponse::Conflict => Self::Conflict,
-            AppendEntriesResponse::HigherVote(vote) => Self::Outdated { vote: vote.into() },
+impl From<AppendResult<Types>> for AppendReply {
+    /// A node accepts all entries of a request, or none.
+    fn from(result: AppendResult<Types>) -> Self {
+        match result {
+            Ok(_) => Self::Appended,
+            Err(AppendError::Conflict { .. }) => Self::Conflict,
+            Err(AppendError::HigherVote(vote)) => Self::Outdated { vote: vote.into() },
         }
     }
 }
 
-impl TryFrom<AppendReply> for AppendEntriesResponse<VoterId> {
-    type Error = DecodeError;
-
-    fn try_from(reply: AppendReply) -> Result<Self, DecodeError> {
-        Ok(match reply {
-            AppendReply::Appended => Self::Success,
-            AppendReply::AppendedUpTo { last } => Self::PartialSuccess(last.try_into()?),
-            AppendReply::Conflict => Self::Conflict,
-            AppendReply::Outdated { vote } => Self::HigherVote(vote.try_into()?),
+impl AppendReply {
+    /// The result of a request with the entries after `previous`, up to `last`. Refuses a reply
+    /// that does not fit the request.
+    pub(super) fn result(
+        self,
+        previous: Option<LogId>,
+        last: Option<LogId>,
+    ) -> Result<AppendResult<Types>, DecodeError> {
+        Ok(match self {
+            Self::Appended => Ok(last),
+            Self::AppendedUpTo { last: position } => {
+                let stored: Option<LogId> = position.try_into()?;
+                if !(previous..=last).contains(&stored) {
+                    let found = position.index.get().cast_signed();
+                    return Err(DecodeError::Value { what: "AppendedUpTo.last", found });
+                }
+                Ok(stored)
+            }
+            Self::Conflict => {
+                let unfitting = DecodeError::Value { what: "position of a conflict", found: 0 };
+                Err(AppendError::Conflict { log_id: previous.ok_or(unfitting)?, hint: None })
+            }
+            Self::Outdated { vote } => Err(AppendError::HigherVote(vote.try_into()?)),
         })
     }
 }
 
-impl From<VoteRequest<VoterId>> for RequestVote {
-    fn from(request: VoteRequest<VoterId>) -> Self {
+impl From<VoteRequest<Types>> for RequestVote {
+    fn from(request: VoteRequest<Types>) -> Self {
         let leader_id = request.vote.leader_id;
         Self {
             term: Term::new(leader_id.term),
-            candidate: leader_id.voted_for.unwrap_or_default(),
+            candidate: leader_id.voted_for,
             last: request.last_log_id.into(),
         }
     }
 }
 
-impl TryFrom<RequestVote> for VoteRequest<VoterId> {
+impl TryFrom<RequestVote> for VoteRequest<Types> {
     type Error = DecodeError;
 
     fn try_from(request: RequestVote) -> Result<Self, DecodeError> {
         let RequestVote { term, candidate, last } = request;
         let vote = CurrentVote::Candidate { term, voter: candidate };
-        Ok(Self { vote: vote.try_into()?, last_log_id: last.try_into()? })
+        Ok(Self::new(vote.try_into()?, last.try_into()?))
     }
 }
 
-impl From<VoteResponse<VoterId>> for VoteReply {
-    fn from(response: VoteResponse<VoterId>) -> Self {
+impl From<VoteResponse<Types>> for VoteReply {
+    fn from(response: VoteResponse<Types>) -> Self {
         let VoteResponse { vote, vote_granted, last_log_id } = response;
         Self { vote: vote.into(), is_granted: vote_granted, last: last_log_id.into() }
     }
 }
 
-impl TryFrom<VoteReply> for VoteResponse<VoterId> {
+impl TryFrom<VoteReply> for VoteResponse<Types> {
     type Error = DecodeError;
 
     fn try_from(reply: VoteReply) -> Result<Self, DecodeError> {
@@ -360,35 +375,45 @@ impl TryFrom<VoteReply> for VoteResponse<VoterId> {
     }
 }
 
-impl From<SnapshotMeta<VoterId, EmptyNode>> for SnapshotEnd {
-    fn from(meta: SnapshotMeta<VoterId, EmptyNode>) -> Self {
+impl SnapshotPiece {
+    /// The vote with which the sender leads.
+    pub(super) fn vote(&self) -> Result<Vote, DecodeError> {
+        CurrentVote::Leader { term: self.term, voter: self.leader }.try_into()
+    }
+}
+
+impl From<&Snapshot> for SnapshotEnd {
+    fn from(Snapshot { meta, snapshot }: &Snapshot) -> Self {
         let voters = meta.last_membership.log_id().as_ref();
         let membership = meta.last_membership.membership();
         Self {
             last: meta.last_log_id.into(),
             voters: voters.map_or_default(|id| types::voters(id, membership)),
-            id: meta.snapshot_id,
+            id: snapshot.id.clone(),
         }
     }
 }
 
-impl TryFrom<SnapshotEnd> for SnapshotMeta<VoterId, EmptyNode> {
-    type Error = DecodeError;
-
-    fn try_from(end: SnapshotEnd) -> Result<Self, DecodeError> {
-        let SnapshotEnd { last, voters, id } = end;
-        let last_membership = membership(&voters)?;
-        Ok(Self { last_log_id: last.try_into()?, last_membership, snapshot_id: id })
+impl SnapshotEnd {
+    /// The snapshot with these bytes, which the leader of `term` has sent.
+    pub(super) fn snapshot(&self, term: Term, bytes: Bytes) -> Result<Snapshot, DecodeError> {
+        if self.last.term > term {
+            let found = self.last.term.get().cast_signed();
+            return Err(DecodeError::Value { what: "SnapshotEnd.last", found });
+        }
+        let last_membership = membership(&self.voters)?;
+        let meta = SnapshotMeta { last_log_id: self.last.try_into()?, last_membership };
+        Ok(Snapshot { meta, snapshot: SnapshotData { id: self.id.clone(), bytes } })
     }
 }
 
-impl From<SnapshotResponse<VoterId>> for SnapshotReply {
-    fn from(response: SnapshotResponse<VoterId>) -> Self {
+impl From<SnapshotResponse<Types>> for SnapshotReply {
+    fn from(response: SnapshotResponse<Types>) -> Self {
         Self { vote: response.vote.into() }
     }
 }
 
-impl TryFrom<SnapshotReply> for SnapshotResponse<VoterId> {
+impl TryFrom<SnapshotReply> for SnapshotResponse<Types> {
     type Error = DecodeError;
 
     fn try_from(reply: SnapshotReply) -> Result<Self, DecodeError> {

@@ -28,9 +28,9 @@
 //!    writes an entry that names it as the controller, and starts to check the sessions of all
 //!    brokers.
 //!
-//! The task of `openraft` stands still during each sync, so the leader's signs of life bypass it
-//! (`campaign.rs`, `inbox.rs`). Large messages travel on a second connection
-//! (`broker/src/server/peers/link.rs`), and pings tell a slow broker from a silent one
+//! The task of `openraft` stands still while it syncs a vote or removes entries, so the leader's
+//! signs of life bypass it (`campaign.rs`, `inbox.rs`). Large messages travel on a second
+//! connection (`broker/src/server/peers/link.rs`), and pings tell a slow broker from a silent one
 //! (`broker/src/server/peers/connection.rs`).
 //!
 //! A controller that was cut off may have been replaced without notice. Reads that must be current
@@ -52,7 +52,6 @@ mod node;
 mod node_state;
 mod quorum;
 mod quorum_log;
-mod runtime;
 mod snapshot_pieces;
 mod state_machine;
 mod types;
@@ -66,4 +65,4 @@ pub use quorum::{Quorum, QuorumError, QuorumOptions};
 pub use quorum_log::QuorumLog;
 pub use snapshot_pieces::PieceError;
 pub use state_machine::CommittedEntries;
-pub use types::{Applied, ProposedChange, Types};
+pub use types::{Applied, ProposedChange, SnapshotData, Types};

@@ -7,14 +7,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use openraft::error::{
-    Fatal, NetworkError, RPCError, RaftError, ReplicationClosed, StreamingError, Unreachable,
-};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, VoteRequest, VoteResponse,
 };
-use openraft::{EmptyNode, Entry, EntryPayload, RaftNetwork, RaftNetworkFactory, Snapshot, Vote};
+use openraft::{EmptyNode, EntryPayload, RaftNetworkFactory, RaftNetworkV2};
 use thalweg_protocol::codec::DecodeError;
 use thalweg_runtime::Pauses;
 use thalweg_runtime::transport::PeerError;
@@ -23,7 +21,7 @@ use tokio::time::Instant;
 use super::messages::{AppendReply, SnapshotReply, VoteReply, VoterRequest, decode, encode};
 use super::node_state::NodeState;
 use super::snapshot_pieces::pieces;
-use super::types::{LogId, ProposedChange, Types};
+use super::types::{ProposedChange, RaftEntry, Snapshot, SnapshotData, Types, Vote};
 use crate::metadata::field::MetadataField;
 use crate::metadata::voters::VoterId;
 
@@ -85,7 +83,7 @@ impl VoterNetwork {
     }
 
     /// Shows a voter that the leader is alive, with a request that says nothing about the log.
-    pub(super) async fn keep_alive(&self, to: VoterId, vote: Vote<VoterId>) {
+    pub(super) async fn keep_alive(&self, to: VoterId, vote: Vote) {
         let request =
             AppendEntriesRequest { vote, prev_log_id: None, entries: vec![], leader_commit: None };
         // The heartbeats of `openraft` get the same refusals, and it acts on them.
@@ -106,18 +104,15 @@ impl RaftNetworkFactory<Types> for VoterNetwork {
 }
 
 impl RemoteVoter {
-    /// Sends a request and converts the response, which arrives as a `Reply`.
-    async fn call<Reply, Response>(
+    /// Sends a request, and converts the reply.
+    async fn call<Reply: MetadataField, Response>(
         &self,
         request: VoterRequest,
         timeout: Duration,
-    ) -> Result<Response, PeerError>
-    where
-        Reply: MetadataField,
-        Response: TryFrom<Reply, Error = DecodeError>,
-    {
+        convert: impl FnOnce(Reply) -> Result<Response, DecodeError>,
+    ) -> Result<Response, PeerError> {
         let reply = self.network.link.send(self.id, encode(&request), timeout).await?;
-        let response = decode::<Reply>(reply, "response of a voter").and_then(Response::try_from);
+        let response = decode::<Reply>(reply, "response of a voter").and_then(convert);
         response.map_err(|error| PeerError::Broken {
             peer: self.id.to_string(),
             api: request.name(),
@@ -128,18 +123,18 @@ impl RemoteVoter {
     async fn append(
         &self,
         request: AppendEntriesRequest<Types>,
-    ) -> Result<AppendEntriesResponse<VoterId>, PeerError> {
+    ) -> Result<AppendResult<Types>, PeerError> {
         let bytes: usize = request.entries.iter().map(change_bytes).sum();
         let is_timed = !request.entries.is_empty() && bytes <= TIMED_BYTES_MAX;
+        let (previous, last) = (request.prev_log_id, request.last_log_id());
+        let convert = |reply: AppendReply| reply.result(previous, last);
         let request = VoterRequest::AppendEntries { request: request.into() };
         let began = Instant::now();
-        let response = self.call::<AppendReply, _>(request, ANSWER_TIMEOUT).await?;
+        let response = self.call(request, ANSWER_TIMEOUT, convert).await?;
         match response {
-            AppendEntriesResponse::HigherVote(_) => {}
-            AppendEntriesResponse::Conflict => self.followed(None),
-            AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_) => {
-                self.followed(is_timed.then(|| began.elapsed()));
-            }
+            Ok(_) => self.followed(is_timed.then(|| began.elapsed())),
+            Err(AppendError::Conflict { .. }) => self.followed(None),
+            Err(AppendError::HigherVote(_)) => {}
         }
         Ok(response)
     }
@@ -154,13 +149,13 @@ impl RemoteVoter {
 
     async fn send_snapshot(
         &self,
-        vote: Vote<VoterId>,
-        snapshot: Snapshot<Types>,
-    ) -> Result<SnapshotResponse<VoterId>, PeerError> {
+        vote: Vote,
+        snapshot: Snapshot,
+    ) -> Result<SnapshotResponse<Types>, PeerError> {
         for piece in pieces(vote, fastrand::u64(..), snapshot) {
             let request = VoterRequest::SendSnapshot { piece };
-            let response =
-                self.call::<SnapshotReply, SnapshotResponse<_>>(request, PIECE_TIMEOUT).await?;
+            let response: SnapshotResponse<Types> =
+                self.call(request, PIECE_TIMEOUT, SnapshotReply::try_into).await?;
             if response.vote.leader_id.term > vote.leader_id.term {
                 return Ok(response);
             }
@@ -169,31 +164,30 @@ impl RemoteVoter {
     }
 }
 
-impl RaftNetwork<Types> for RemoteVoter {
+/// `openraft` leaves the deadline of each call to this code. The one in its options suits neither
+/// slow disks nor large entries.
+impl RaftNetworkV2<Types> for RemoteVoter {
+    type SnapshotData = SnapshotData;
+
     async fn append_entries(
         &mut self,
         mut request: AppendEntriesRequest<Types>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<VoterId>, RPCError<VoterId, EmptyNode, RaftError<VoterId>>>
-    {
-        let shortened_to = limit(&mut request.entries);
-        match self.append(request).await {
-            Ok(AppendEntriesResponse::Success) if shortened_to.is_some() => {
-                Ok(AppendEntriesResponse::PartialSuccess(shortened_to))
-            }
-            Ok(response) => Ok(response),
-            Err(error) => Err(failure(&error)),
-        }
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        // The result names the last entry that was sent, and `openraft` continues after it.
+        request.entries.truncate(fitting(&request.entries));
+        self.append(request).await.map_err(|error| failure(&error))
     }
 
     async fn vote(
         &mut self,
-        request: VoteRequest<VoterId>,
+        request: VoteRequest<Types>,
         _option: RPCOption,
-    ) -> Result<VoteResponse<VoterId>, RPCError<VoterId, EmptyNode, RaftError<VoterId>>> {
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
         let request = VoterRequest::RequestVote { request: request.into() };
         let began = Instant::now();
-        let response = self.call::<VoteReply, VoteResponse<_>>(request, ANSWER_TIMEOUT).await;
+        let response: Result<VoteResponse<Types>, _> =
+            self.call(request, ANSWER_TIMEOUT, VoteReply::try_into).await;
         match &response {
             Ok(response) if response.vote_granted => self.followed(Some(began.elapsed())),
             Err(error @ PeerError::TimedOut { .. }) => {
@@ -208,43 +202,35 @@ impl RaftNetwork<Types> for RemoteVoter {
         response.map_err(|error| failure(&error))
     }
 
-    /// Sends the pieces of the snapshot. The timeout in the option is meant for `openraft`'s own
-    /// way of sending them.
     async fn full_snapshot(
         &mut self,
-        vote: Vote<VoterId>,
-        snapshot: Snapshot<Types>,
+        vote: Vote,
+        snapshot: Snapshot,
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
-    ) -> Result<SnapshotResponse<VoterId>, StreamingError<Types, Fatal<VoterId>>> {
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         tokio::select! {
             closed = cancel => Err(closed.into()),
             sent = self.send_snapshot(vote, snapshot) => sent.map_err(|error| failure(&error)),
         }
     }
 
-    fn backoff(&self) -> Backoff {
-        Backoff::new((0..).map(|failures| PAUSES.after(failures)))
+    fn backoff(&self) -> Option<Backoff> {
+        Some(Backoff::new((0..).map(|failures| PAUSES.after(failures))))
     }
 }
 
-/// Removes the entries that do not fit into one request. Returns the last one that remains, if
-/// others were removed.
-fn limit(entries: &mut Vec<Entry<Types>>) -> Option<LogId> {
+/// The number of entries that fit into one request; at least one.
+fn fitting(entries: &[RaftEntry]) -> usize {
     let mut bytes = 0;
-    let fits = |entry: &&Entry<Types>| {
+    let fits = |entry: &&RaftEntry| {
         bytes += change_bytes(entry);
         bytes <= ENTRIES_BYTES_MAX
     };
-    let count = entries.iter().take_while(fits).count().max(1);
-    if count >= entries.len() {
-        return None;
-    }
-    entries.truncate(count);
-    entries.last().map(|entry| entry.log_id)
+    entries.iter().take_while(fits).count().max(1)
 }
 
-fn change_bytes(entry: &Entry<Types>) -> usize {
+fn change_bytes(entry: &RaftEntry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(ProposedChange(change)) => change.len(),
         EntryPayload::Blank | EntryPayload::Membership(_) => 0,
@@ -254,11 +240,11 @@ fn change_bytes(entry: &Entry<Types>) -> usize {
 /// The error for `openraft`. After a timeout it calls the voter again at once, because the voter
 /// may only be busy, and the timeout was pause enough. After all other errors it pauses, because
 /// they can follow one another without any delay.
-fn failure<E: From<NetworkError> + From<Unreachable>>(error: &PeerError) -> E {
+fn failure<E: From<NetworkError<Types>> + From<Unreachable<Types>>>(error: &PeerError) -> E {
     if matches!(error, PeerError::TimedOut { .. }) {
-        NetworkError::new(error).into()
+        NetworkError::<Types>::new(error).into()
     } else {
-        Unreachable::new(error).into()
+        Unreachable::<Types>::new(error).into()
     }
 }
 

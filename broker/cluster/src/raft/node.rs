@@ -1,22 +1,23 @@
 //! A running node of `openraft`, and whether it leads.
 
+use std::io;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::error::Fatal;
-use openraft::{Config, Raft, ServerState, SnapshotPolicy, StorageIOError};
+use openraft::async_runtime::WatchReceiver;
+use openraft::storage::RaftStateMachine;
+use openraft::{Config, Raft, ServerState, SnapshotPolicy};
 use thalweg_runtime::{Clock, Monotonic};
 use tokio::sync::Notify;
 
-use super::elections::LEASE;
 use super::inbox::Inbox;
 use super::leadership::HANG_PAUSE;
 use super::log_store::RaftLog;
 use super::network::{VoterLink, VoterNetwork};
 use super::node_state::NodeState;
 use super::state_machine::{CommittedEntries, CopyWrites};
-use super::types::{StorageError, Types, Vote, failure, voters};
+use super::types::{Types, Vote, failure, voters};
 use crate::metadata::voters::{VoterId, Voters};
 
 /// The interval of the leader's messages to the other voters, and of checks whether it still leads.
@@ -25,9 +26,12 @@ pub(super) const HEARTBEAT: Duration = Duration::from_millis(200);
 /// The time for which a leader waits for a majority that does not answer.
 const UNFOLLOWED_MAX: Duration = Duration::from_secs(2);
 
+/// The interval at which a node that stops checks whether its log is synced.
+const SYNC_POLL: Duration = Duration::from_millis(5);
+
 pub(super) struct RaftNode {
     pub(super) voter: VoterId,
-    pub(super) raft: Raft<Types>,
+    pub(super) raft: Raft<Types, CommittedEntries>,
     pub(super) inbox: Inbox,
     pub(super) network: VoterNetwork,
     pub(super) state: Arc<NodeState>,
@@ -40,19 +44,20 @@ pub(super) struct RaftNode {
 impl RaftNode {
     pub(super) async fn start(
         log: RaftLog,
-        committed: CommittedEntries,
+        mut committed: CommittedEntries,
         link: Arc<dyn VoterLink>,
         clock: Arc<dyn Clock>,
         entries_kept: u64,
-    ) -> Result<Self, Fatal<VoterId>> {
+    ) -> io::Result<Self> {
         let voter = log.voter();
         let copy_writes = committed.writes();
-        let ended = log.end_leadership().await;
-        ended.map_err(|error| StorageError::from(StorageIOError::write_vote(error)))?;
+        log.end_leadership().await?;
+        log.catch_up(committed.applied_state().await?.0).await?;
         let state = Arc::new(NodeState::new(log.clone(), clock));
         let network = VoterNetwork::new(link).reporting_to(Arc::clone(&state));
         let config = Arc::new(config(entries_kept));
-        let raft = Raft::new(voter, config, network.clone(), log, committed).await?;
+        let raft = Raft::new(voter, config, network.clone(), log, committed).await;
+        let raft = raft.map_err(io::Error::other)?;
         let inbox = Inbox::new(raft.clone()).reporting_to(Arc::clone(&state));
         Ok(Self { voter, raft, inbox, network, state, stepped_down: Notify::new(), copy_writes })
     }
@@ -64,6 +69,10 @@ impl RaftNode {
             log.fail_if_full();
         }
         drop(self.raft.shutdown().await);
+        // Raft does not wait for the sync of its last entries, and the file may be opened again.
+        while log.as_ref().is_some_and(RaftLog::is_writing) {
+            tokio::time::sleep(SYNC_POLL).await;
+        }
     }
 
     /// The vote with which this node leads the voters, as far as it knows.
@@ -71,9 +80,9 @@ impl RaftNode {
     /// The log has that vote from the moment of the win. The metrics show the win only after two
     /// more syncs, in which the other voters would begin the next election.
     pub(super) fn leading_vote(&self) -> Option<Vote> {
-        let state = self.raft.metrics().borrow().state;
+        let state = self.raft.metrics().borrow_watched().state;
         let is_voter = !matches!(state, ServerState::Learner | ServerState::Shutdown);
-        let is_own = |vote: &Vote| vote.committed && vote.leader_id.voted_for == Some(self.voter);
+        let is_own = |vote: &Vote| vote.committed && vote.leader_id.voted_for == self.voter;
         self.state.log(RaftLog::vote)?.filter(|vote| is_own(vote) && is_voter && self.may_lead())
     }
 
@@ -153,7 +162,7 @@ impl RaftNode {
     /// The voters that Raft counts: those in the last entry that names any, even if it is not
     /// committed yet.
     pub(super) fn voters(&self) -> Voters {
-        let named = Arc::clone(&self.raft.metrics().borrow().membership_config);
+        let named = Arc::clone(&self.raft.metrics().borrow_watched().membership_config);
         named.log_id().map_or_default(|by| voters(&by, named.membership()))
     }
 
@@ -163,21 +172,27 @@ impl RaftNode {
     }
 }
 
-/// `campaign` sends heartbeats and holds elections, and `network` has the timeouts. The election
-/// timeout here only sets the lease: the time after a leader's message in which `openraft` rejects
-/// every vote.
+/// `campaign` sends heartbeats and holds elections, and `network` has the timeouts.
 fn config(entries_kept: u64) -> Config {
-    let lease = u64::try_from(LEASE.as_millis()).unwrap_or(u64::MAX);
     Config {
         cluster_name: "metadata".to_owned(),
         enable_heartbeat: false,
-        // Sets how often `openraft` checks whether its leader is still a voter.
+        // Sets how long a leader that has left the voters goes on sending entries to them.
         heartbeat_interval: 1_000,
         enable_elect: false,
-        election_timeout_min: lease - 1,
-        election_timeout_max: lease,
+        enable_leader_restore: Some(false),
+        election_timeout_min: 30_000,
+        // Sets the lease of `openraft`. A leader refuses changes unless a majority has answered a
+        // request of at most this age, so it must exceed every round trip. Voters would refuse
+        // candidates for as long, but `inbox` ends that after the short lease of `elections`.
+        election_timeout_max: 60_000,
+        // A voter that was restored from a backup needs entries again that it had confirmed.
+        allow_log_reversion: Some(true),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(entries_kept),
         max_in_snapshot_log_to_keep: entries_kept,
         ..Config::default()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,6 +1,6 @@
 //! The state that the timers of a node share with the code that sends and receives its messages.
 //!
-//! Nothing here waits for the task of `openraft`, which stands still during each sync of the log.
+//! Nothing here waits for the task of `openraft`, which stands still while it syncs a vote.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 use super::elections::Elections;
 use super::leadership::QuorumLeadership;
 use super::log_store::RaftLog;
+use super::types::Vote;
 use crate::metadata::voters::VoterId;
 
 #[derive(Debug)]
@@ -56,6 +57,12 @@ impl NodeState {
 
     pub(super) fn now(&self) -> Monotonic {
         self.clock.now()
+    }
+
+    /// This voter's vote, unless the lease of its leader still runs.
+    pub(super) fn expired_vote(&self) -> Option<Vote> {
+        let is_leased = self.elections().is_leased(self.now());
+        self.log(RaftLog::vote)?.filter(|_| !is_leased)
     }
 
     /// Notes a message of the leader.

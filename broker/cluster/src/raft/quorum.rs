@@ -12,7 +12,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use openraft::{EmptyNode, RaftMetrics};
+use openraft::async_runtime::WatchReceiver;
+use openraft::{EmptyNode, LinearizerOption, RaftMetrics, ReadPolicy};
 use thalweg_protocol::{BrokerId, TimestampMs};
 use thalweg_runtime::{Clock, run_blocking};
 use thalweg_safeguards::MutexExt;
@@ -26,7 +27,7 @@ use super::log_store::RaftLog;
 use super::network::VoterLink;
 use super::node::{HEARTBEAT, RaftNode};
 use super::state_machine::CommittedEntries;
-use super::types::{Applied, ProposedChange, failure};
+use super::types::{Applied, ProposedChange, Types, failure};
 use crate::log::file_log::FileMetadataLog;
 use crate::log::metadata_log::{MetadataLog, MetadataLogError, Proposal};
 use crate::metadata::entry_id::{LastEntry, Term};
@@ -194,13 +195,9 @@ impl Quorum {
     async fn change_all(&self, wanted: BTreeSet<VoterId>) -> Result<(), QuorumError> {
         let Some(node) = self.node() else { return Err(MetadataLogError::NotLeader.into()) };
         let known = node.voters();
-        // A leader that has removed itself steps down only at its next tick. Raft would accept
-        // another change, and then fail.
-        let mut has_left = !known.all().contains(&node.voter);
-        if planted(Defect::LeaverChangesVoters) {
-            has_left = false;
-        }
-        if has_left {
+        // A leader that has removed itself steps down only after a delay. Meanwhile Raft would let
+        // it return as a learner, and lead without a vote.
+        if !known.all().contains(&node.voter) {
             return Err(MetadataLogError::NotLeader.into());
         }
         for voter in wanted.iter().filter(|it| !known.all().contains(it)) {
@@ -209,8 +206,8 @@ impl Quorum {
                 added.map_err(|error| QuorumError::Raft(error.to_string()))?;
             }
             // A voter that lacks entries, or cannot be reached, would count towards the majority.
-            let last = node.raft.metrics().borrow().last_log_index;
-            let has_all = |metrics: &RaftMetrics<VoterId, EmptyNode>| {
+            let last = node.raft.metrics().borrow_watched().last_log_index;
+            let has_all = |metrics: &RaftMetrics<Types>| {
                 let sent = metrics.replication.as_ref().and_then(|all| all.get(voter));
                 sent.is_some_and(|id| id.as_ref().map(|id| id.index) >= last)
             };
@@ -255,7 +252,9 @@ impl Quorum {
             return self.leads().then_some(()).ok_or(MetadataLogError::NotLeader);
         }
         let node = self.node().filter(|node| node.leads()).ok_or(MetadataLogError::NotLeader)?;
-        let confirmed = tokio::time::timeout(CONFIRM_MAX, node.raft.ensure_linearizable());
+        // Only answers to new heartbeats count, so that nothing depends on clocks or leases.
+        let anew = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(CONFIRM_MAX);
+        let confirmed = tokio::time::timeout(CONFIRM_MAX, node.raft.ensure_linearizable(anew));
         match node.while_leading(confirmed).await {
             Some(Ok(Ok(_))) => Ok(()),
             _ => Err(MetadataLogError::NotLeader),
@@ -267,9 +266,15 @@ impl Quorum {
         let Some(node) = self.node().filter(|node| node.leads()) else {
             return Err(MetadataLogError::NotLeader);
         };
-        let committed = tokio::time::timeout(COMMIT_MAX, node.raft.client_write(change));
-        match node.while_leading(committed).await {
-            Some(Ok(Ok(committed))) => Ok(committed.data),
+        let write = async {
+            // Raft refuses changes until a majority has answered its leader. This waits for that,
+            // and returns at once while the lease of `openraft` runs.
+            let within_lease = LinearizerOption::new(None, true);
+            let _answered = node.raft.get_read_linearizer(within_lease).await.ok()?;
+            node.raft.client_write(change).await.ok()
+        };
+        match node.while_leading(tokio::time::timeout(COMMIT_MAX, write)).await {
+            Some(Ok(Some(committed))) => Ok(committed.data),
             _ => Err(MetadataLogError::Unconfirmed),
         }
     }

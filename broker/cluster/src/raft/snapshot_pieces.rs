@@ -2,13 +2,11 @@
 //! the receiver.
 
 use bytes::{Bytes, BytesMut};
-use openraft::{Snapshot, Vote};
 
 use super::messages::{SnapshotEnd, SnapshotPiece};
-use super::types::Types;
+use super::types::{Snapshot, Vote};
 use crate::log::appended_file::position;
 use crate::metadata::entry_id::Term;
-use crate::metadata::voters::VoterId;
 
 /// The size of a piece. Heartbeats on the same connection wait for at most one piece.
 pub(super) const PIECE_BYTES: usize = 1024 * 1024;
@@ -18,15 +16,14 @@ pub(super) const SNAPSHOT_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
 /// The pieces of a snapshot, at least one. `transfer` is a random number.
 pub(super) fn pieces(
-    vote: Vote<VoterId>,
+    vote: Vote,
     transfer: u64,
-    snapshot: Snapshot<Types>,
+    snapshot: Snapshot,
 ) -> impl Iterator<Item = SnapshotPiece> {
-    let Snapshot { meta, snapshot: bytes } = snapshot;
     let term = Term::new(vote.leader_id.term);
     let leader = vote.leader_id.voted_for;
-    let leader = leader.unwrap_or_default();
-    let end = SnapshotEnd::from(meta);
+    let end = SnapshotEnd::from(&snapshot);
+    let bytes = snapshot.snapshot.bytes;
     (0..bytes.len().max(1)).step_by(PIECE_BYTES).map(move |from| {
         let to = bytes.len().min(from + PIECE_BYTES);
         SnapshotPiece {
@@ -92,7 +89,7 @@ impl IncomingSnapshot {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metadata::voters::Voters;
+    use crate::metadata::voters::{VoterId, Voters};
 
     /// A piece of 10 bytes.
     fn piece(transfer: u64, from: u64, is_last: bool) -> SnapshotPiece {

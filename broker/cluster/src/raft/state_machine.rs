@@ -4,27 +4,28 @@
 //! them, and snapshots are made from the image and kept only in memory. A full disk delays entries;
 //! it does not stop the voter.
 
+use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::storage::{RaftStateMachine, Snapshot, SnapshotMeta};
-use openraft::{AnyError, EmptyNode, OptionalSend, RaftSnapshotBuilder, StorageIOError};
+use futures_util::{Stream, TryStreamExt};
+use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::{OptionalSend, RaftSnapshotBuilder};
 use thalweg_runtime::{Monotonic, Operations, run_blocking};
 use thalweg_safeguards::MutexExt;
 
 use super::entries::metadata_entry;
 use super::types::{
-    Applied, LogId, RaftEntry, StorageError, StoredMembership, Types, log_id, membership,
-    metadata_index,
+    Applied, LogId, RaftEntry, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Types,
+    log_id, membership, metadata_index,
 };
 use crate::log::file_log::FileMetadataLog;
 use crate::log::metadata_log::{MetadataLog, MetadataLogError};
 use crate::log::stored::{self, EntryEffect, encode_snapshot};
 use crate::metadata::entry_id::{EntryId, MetadataIndex};
 use crate::metadata::image::Image;
-use crate::metadata::voters::VoterId;
 
 /// The interval of attempts to write on a full disk.
 const SPACE_INTERVAL: Duration = Duration::from_millis(500);
@@ -37,7 +38,7 @@ pub struct CommittedEntries {
     /// controller, so that the copy may be ahead of what Raft knows as committed.
     seen: Arc<Mutex<(Arc<Image>, EntryId)>>,
     /// The newest snapshot. Raft asks for it before each attempt to reach a voter that is down.
-    snapshot: Arc<Mutex<Option<Snapshot<Types>>>>,
+    snapshot: Arc<Mutex<Option<Snapshot>>>,
     writes: Arc<CopyWrites>,
 }
 
@@ -64,6 +65,28 @@ impl CommittedEntries {
     pub fn new(copy: Arc<Mutex<FileMetadataLog>>) -> Self {
         let seen = Arc::new(Mutex::new((Arc::default(), EntryId::NONE)));
         Self { copy, seen, snapshot: Arc::default(), writes: Arc::default() }
+    }
+
+    /// Appends committed entries to the copy, and returns the effect of each.
+    pub async fn append(&self, entries: &[RaftEntry]) -> io::Result<Vec<Applied>> {
+        let committed: Result<Vec<_>, _> = entries.iter().map(metadata_entry).collect();
+        let committed = committed.map_err(io::Error::other)?;
+        let append = |copy: &mut FileMetadataLog, (entries, effects): &mut Storing| {
+            copy.append_entries(entries, effects)
+        };
+        let stored = self.write((committed, Vec::new()), append).await;
+        let (entries, effects) = stored.map_err(io::Error::other)?;
+        if let Some(last) = entries.last() {
+            self.see(last.id.index).await;
+        }
+        let applied = |(entry, effect): (stored::MetadataEntry, EntryEffect)| match effect {
+            EntryEffect::Changed => Applied::Changed(entry.id.index),
+            EntryEffect::Superseded => Applied::Superseded,
+            EntryEffect::ReplayFailed(source) => {
+                Applied::ReplayFailed { index: entry.id.index, source }
+            }
+        };
+        Ok(entries.into_iter().zip(effects).map(applied).collect())
     }
 
     /// The last state that Raft has seen. The first call takes the current state of the copy.
@@ -129,20 +152,20 @@ impl CommittedEntries {
     }
 
     /// Encodes the last state that Raft has seen.
-    async fn encode(&self) -> Snapshot<Types> {
+    async fn encode(&self) -> Snapshot {
         let (image, last) = self.seen().await;
         let last_log_id = log_id(last);
         let last_membership = membership(image.voters());
-        let snapshot_id = format!("{}-{}-{:08x}", last.index, last.term, last.checksum);
+        let id = format!("{}-{}-{:08x}", last.index, last.term, last.checksum);
         let bytes = run_blocking(move || encode_snapshot(&image, last)).await;
-        let meta = SnapshotMeta { last_log_id, last_membership, snapshot_id };
-        let snapshot = Snapshot { meta, snapshot: Box::new(bytes) };
+        let meta = SnapshotMeta { last_log_id, last_membership };
+        let snapshot = Snapshot { meta, snapshot: SnapshotData { id, bytes } };
         self.keep(snapshot.clone());
         snapshot
     }
 
     /// Keeps a snapshot, unless it is empty or a newer one was installed while it was encoded.
-    fn keep(&self, snapshot: Snapshot<Types>) {
+    fn keep(&self, snapshot: Snapshot) {
         let mut kept = self.snapshot.locked();
         if snapshot.meta.last_log_id > kept.as_ref().and_then(|kept| kept.meta.last_log_id) {
             *kept = Some(snapshot);
@@ -151,7 +174,9 @@ impl CommittedEntries {
 }
 
 impl RaftSnapshotBuilder<Types> for CommittedEntries {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<Types>, StorageError> {
+    type SnapshotData = SnapshotData;
+
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         Ok(self.encode().await)
     }
 }
@@ -160,77 +185,56 @@ impl RaftSnapshotBuilder<Types> for CommittedEntries {
 type Storing = (Vec<stored::MetadataEntry>, Vec<EntryEffect>);
 
 impl RaftStateMachine<Types> for CommittedEntries {
+    type SnapshotData = SnapshotData;
     type SnapshotBuilder = Self;
 
-    async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), StorageError> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         // Raft asks several times while it starts, and must get the same answer.
         let (image, last) = self.seen().await;
         Ok((log_id(last), membership(image.voters())))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Applied>, StorageError>
+    /// Answers only when all entries are durable and the image includes them.
+    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
     where
-        I: IntoIterator<Item = RaftEntry> + OptionalSend,
-        I::IntoIter: OptionalSend,
+        S: Stream<Item = io::Result<EntryResponder<Types>>> + Unpin + OptionalSend,
     {
-        let mut committed = Vec::new();
-        for entry in entries {
-            let unreadable = |error| StorageIOError::apply(entry.log_id, AnyError::error(error));
-            committed.push(metadata_entry(&entry).map_err(unreadable)?);
-        }
-        let append = |copy: &mut FileMetadataLog, (entries, effects): &mut Storing| {
-            copy.append_entries(entries, effects)
-        };
-        let stored = self.write((committed, Vec::new()), append).await;
-        let (entries, effects) = stored.map_err(|error| storage_error(&error))?;
-        if let Some(last) = entries.last() {
-            self.see(last.id.index).await;
-        }
-        let applied = |(entry, effect): (stored::MetadataEntry, EntryEffect)| match effect {
-            EntryEffect::Changed => Applied::Changed(entry.id.index),
-            EntryEffect::Superseded => Applied::Superseded,
-            EntryEffect::ReplayFailed(source) => {
-                Applied::ReplayFailed { index: entry.id.index, source }
+        let (entries, responders): (Vec<_>, Vec<_>) = entries.try_collect().await?;
+        let effects = self.append(&entries).await?;
+        for (responder, effect) in responders.into_iter().zip(effects) {
+            if let Some(responder) = responder {
+                responder.send(effect);
             }
-        };
-        Ok(entries.into_iter().zip(effects).map(applied).collect())
+        }
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Self {
         self.clone()
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<Bytes>, StorageError> {
-        Ok(Box::default())
-    }
-
     /// Replaces the copy by the snapshot, unless it has all its entries.
     async fn install_snapshot(
         &mut self,
-        meta: &SnapshotMeta<VoterId, EmptyNode>,
-        snapshot: Box<Bytes>,
-    ) -> Result<(), StorageError> {
+        meta: &SnapshotMeta,
+        snapshot: SnapshotData,
+    ) -> io::Result<()> {
         let Some(last) = meta.last_log_id.map(|id| metadata_index(id.index)) else {
             return Ok(());
         };
         let install = |copy: &mut FileMetadataLog, (last, bytes): &mut (MetadataIndex, Bytes)| {
             if copy.image().index() >= *last { Ok(()) } else { copy.install_snapshot(bytes) }
         };
-        let installed = self.write((last, *snapshot), install).await;
-        let (_, bytes) = installed.map_err(|error| storage_error(&error))?;
-        self.keep(Snapshot { meta: meta.clone(), snapshot: Box::new(bytes) });
+        self.write((last, snapshot.bytes.clone()), install).await.map_err(io::Error::other)?;
+        self.keep(Snapshot { meta: meta.clone(), snapshot });
         self.see(last).await;
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>, StorageError> {
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         if self.snapshot.locked().is_none() {
             self.encode().await;
         }
         Ok(self.snapshot.locked().clone())
     }
-}
-
-fn storage_error(error: &MetadataLogError) -> StorageError {
-    StorageIOError::write_state_machine(AnyError::error(error)).into()
 }

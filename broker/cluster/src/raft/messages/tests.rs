@@ -92,32 +92,62 @@ fn messages_survive_encoding_and_conversion() {
     check::<_, AppendEntriesRequest<Types>>(&append());
     let last = position(9, 4);
     let request = RequestVote { term: Term::new(6), candidate: voter(2), last };
-    check::<_, VoteRequest<VoterId>>(&request);
+    check::<_, VoteRequest<Types>>(&request);
     let start = RequestVote { last: LogPosition::default(), ..request };
-    check::<_, VoteRequest<VoterId>>(&start);
-    check::<_, SnapshotMeta<VoterId, EmptyNode>>(&piece().end.unwrap());
+    check::<_, VoteRequest<Types>>(&start);
+    let end = piece().end.unwrap();
+    assert_eq!(SnapshotEnd::from(&end.snapshot(Term::new(5), Bytes::new()).unwrap()), end);
     for vote in votes() {
-        check::<_, VoteResponse<VoterId>>(&VoteReply { vote, is_granted: true, last });
-        check::<_, SnapshotResponse<VoterId>>(&SnapshotReply { vote });
-        check::<_, AppendEntriesResponse<VoterId>>(&AppendReply::Outdated { vote });
+        check::<_, VoteResponse<Types>>(&VoteReply { vote, is_granted: true, last });
+        check::<_, SnapshotResponse<Types>>(&SnapshotReply { vote });
     }
-    for reply in [AppendReply::Appended, AppendReply::Conflict, AppendReply::AppendedUpTo { last }]
-    {
-        check::<_, AppendEntriesResponse<VoterId>>(&reply);
+}
+
+fn id(term: u64, index: u64) -> LogId {
+    LogId::new(CommittedLeaderId::new(term), index)
+}
+
+#[test]
+fn replies_to_entries_refer_to_their_request() {
+    let (previous, last) = (Some(id(3, 6)), Some(id(5, 9)));
+    let result = |reply: &AppendReply| {
+        decode::<AppendReply>(encode(reply), "reply").unwrap().result(previous, last)
+    };
+    let outdated = votes().map(|vote| AppendReply::Outdated { vote });
+    for reply in [AppendReply::Appended, AppendReply::Conflict].into_iter().chain(outdated) {
+        assert_eq!(AppendReply::from(result(&reply).unwrap()), reply);
     }
+    assert_eq!(result(&AppendReply::Appended), Ok(Ok(last)));
+    let conflict = AppendError::Conflict { log_id: id(3, 6), hint: None };
+    assert_eq!(result(&AppendReply::Conflict), Ok(Err(conflict)));
+    let up_to = |index, term| result(&AppendReply::AppendedUpTo { last: position(index, term) });
+    assert_eq!(up_to(8, 3), Ok(Ok(Some(id(3, 7)))));
+    assert!(up_to(6, 3).is_err() && up_to(11, 5).is_err(), "these entries were not sent");
+    assert!(AppendReply::Conflict.result(None, last).is_err(), "every log has a start");
+}
+
+#[test]
+fn open_vote_yields_to_the_leader_of_its_term() {
+    let [open, candidate, leader] = votes().map(|vote| Vote::try_from(vote).unwrap());
+    assert!(open < leader && open < Vote::new(7, voter(2)));
+    assert!(open > Vote::new_committed(5, voter(2)));
+    assert_eq!(open.partial_cmp(&candidate), None);
+    assert_eq!(candidate.partial_cmp(&Vote::new(6, voter(3))), None, "one vote in a term");
 }
 
 #[test]
 fn entries_keep_their_places() {
-    let id = |term, index| LogId::new(CommittedLeaderId::new(term, VoterId::default()), index);
-    let membership = Membership::new(vec![[voter(1), voter(2)].into()], ());
+    let membership = Membership::new_with_defaults(vec![[voter(1), voter(2)].into()], []);
     let sent = AppendEntriesRequest::<Types> {
         vote: Vote::new_committed(4, voter(1)),
         prev_log_id: None,
         entries: vec![
-            Entry { log_id: id(0, 0), payload: EntryPayload::Membership(membership) },
-            Entry { log_id: id(4, 1), payload: EntryPayload::Blank },
-            Entry { log_id: id(4, 2), payload: EntryPayload::Normal(ProposedChange("one".into())) },
+            RaftEntry { log_id: id(0, 0), payload: EntryPayload::Membership(membership) },
+            RaftEntry { log_id: id(4, 1), payload: EntryPayload::Blank },
+            RaftEntry {
+                log_id: id(4, 2),
+                payload: EntryPayload::Normal(ProposedChange("one".into())),
+            },
         ],
         leader_commit: Some(id(0, 0)),
     };
@@ -151,7 +181,8 @@ fn receive(bytes: Bytes) -> Result<(), DecodeError> {
             VoteRequest::try_from(request)?;
         }
         VoterRequest::SendSnapshot { piece } => {
-            piece.end.map(SnapshotMeta::try_from).transpose()?;
+            piece.vote()?;
+            piece.end.map(|end| end.snapshot(piece.term, piece.bytes)).transpose()?;
         }
     }
     Ok(())
@@ -202,4 +233,6 @@ fn values_that_would_mislead_raft_are_refused() {
     check("CurrentVote.term", &|request| request.term = Term::new(u64::MAX));
     check("Voters.groups", &|request| change(request, &|voters| voters.groups.clear()));
     check("voters in a group", &|request| change(request, &|voters| voters.groups[0].clear()));
+    let early = piece().end.unwrap().snapshot(Term::new(4), Bytes::new()).unwrap_err();
+    assert!(early.to_string().contains("SnapshotEnd.last"), "{early}");
 }

@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 /// Passes the messages of all nodes.
 #[derive(Debug, Default)]
 struct Switch {
-    inboxes: Mutex<HashMap<VoterId, Arc<Inbox>>>,
+    inboxes: Mutex<HashMap<VoterId, Arc<Inbox<MemoryMachine>>>>,
     /// The node that no other one can reach.
     away: Mutex<Option<VoterId>>,
     /// The number of pieces of snapshots.
@@ -38,7 +38,7 @@ struct Port {
 
 struct Node {
     id: VoterId,
-    raft: Raft<Types>,
+    raft: Raft<Types, MemoryMachine>,
     machine: MemoryMachine,
 }
 
@@ -162,7 +162,7 @@ async fn returned_voter_gets_snapshot_in_pieces() {
     }
     leader.raft.trigger().snapshot().await.unwrap();
     let wait = leader.raft.wait(Some(TIMEOUT));
-    let purged = |log: &openraft::RaftMetrics<_, _>| log.purged.is_some_and(|id| id.index == last);
+    let purged = |log: &openraft::RaftMetrics<_>| log.purged.is_some_and(|id| id.index == last);
     wait.metrics(purged, "the log ends with the snapshot").await.unwrap();
     assert_eq!(switch.pieces.load(Ordering::Relaxed), 0);
     *switch.away.lock().unwrap() = None;
@@ -197,13 +197,13 @@ async fn returned_voter_gets_entries_in_small_requests() {
 fn pauses_for_unreachable_voter_grow_up_to_a_bound() {
     let link = Arc::new(Port { of: voter(1), switch: Arc::default() });
     let remote = VoterNetwork::new(link).remote(voter(2));
-    let pauses: Vec<_> = remote.backoff().take(6).map(|pause| pause.as_millis()).collect();
+    let pauses: Vec<_> = remote.backoff().unwrap().take(6).map(|pause| pause.as_millis()).collect();
     assert_eq!(pauses, [50, 100, 200, 400, 500, 500]);
 }
 
 #[test]
 fn only_a_timeout_is_followed_by_no_pause() {
-    let of = |error: &PeerError| failure::<RPCError<VoterId, EmptyNode>>(error);
+    let of = |error: &PeerError| failure::<RPCError<Types>>(error);
     let peer = "broker 2".to_owned();
     let api = "a test";
     let late = PeerError::TimedOut { peer: peer.clone(), api, within: TIMEOUT };

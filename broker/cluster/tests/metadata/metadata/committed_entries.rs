@@ -6,7 +6,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use openraft::storage::RaftStateMachine;
-use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, Membership, RaftSnapshotBuilder};
+use openraft::type_config::alias::{EntryOf, EntryPayloadOf};
+use openraft::vote::leader_id_std::CommittedLeaderId;
+use openraft::{Entry, EntryPayload, LogId, Membership, RaftSnapshotBuilder};
 use thalweg_cluster::{
     Applied, CommittedEntries, FileMetadataLog, Image, MetadataIndex, MetadataLog,
     MetadataLogError, MetadataRecord, Proposal, ProposedChange, TopicConfigChanged, Types, VoterId,
@@ -41,9 +43,9 @@ fn planned(image: &Image, records: &[MetadataRecord]) -> Result<ProposedChange, 
 }
 
 /// The entries after that with the metadata index `last`.
-fn entries(last: u64, payloads: Vec<EntryPayload<Types>>) -> Vec<Entry<Types>> {
+fn entries(last: u64, payloads: Vec<EntryPayloadOf<Types>>) -> Vec<EntryOf<Types>> {
     // Raft counts from 0, so its next index equals the last one of the metadata.
-    let id = |index| LogId::new(CommittedLeaderId::new(2, VoterId::default()), index);
+    let id = |index| LogId::new(CommittedLeaderId::new(2), index);
     let entries = (last..).zip(payloads);
     entries.map(|(index, payload)| Entry { log_id: id(index), payload }).collect()
 }
@@ -56,7 +58,8 @@ fn voters_store_the_same_whatever_they_had() {
     let (old, mut first) = shared(reopen(folder.path()));
     let last = image(&old).index().get();
     let change = |number, name| planned(&image(&old), &[topic(number, name)]).unwrap();
-    let voters = Membership::new(vec![[VoterId::from(1), VoterId::from(2)].into()], ());
+    let voters =
+        Membership::new_with_defaults(vec![[VoterId::from(1), VoterId::from(2)].into()], []);
     let committed = entries(
         last,
         vec![
@@ -79,7 +82,7 @@ fn voters_store_the_same_whatever_they_had() {
             Applied::Superseded,
         ];
         for state_machine in [&mut first, &mut second] {
-            assert_eq!(state_machine.apply(committed.clone()).await.unwrap(), expected);
+            assert_eq!(state_machine.append(&committed).await.unwrap(), expected);
             let (applied, named) = state_machine.applied_state().await.unwrap();
             assert_eq!(applied, Some(committed[3].log_id));
             assert_eq!((named.log_id(), named.membership()), (&Some(committed[2].log_id), &voters));
@@ -116,9 +119,9 @@ fn snapshot_is_encoded_only_when_one_is_built() {
     let (_, mut state_machine) = shared(log);
     run(async {
         let first = state_machine.get_current_snapshot().await.unwrap().unwrap();
-        state_machine.apply(entries(1, vec![EntryPayload::Blank])).await.unwrap();
+        state_machine.append(&entries(1, vec![EntryPayload::Blank])).await.unwrap();
         let again = state_machine.get_current_snapshot().await.unwrap().unwrap();
-        assert_eq!(again.snapshot.as_ptr(), first.snapshot.as_ptr());
+        assert_eq!(again.snapshot.bytes.as_ptr(), first.snapshot.bytes.as_ptr());
         let built = state_machine.build_snapshot().await.unwrap();
         assert!(built.meta.last_log_id > first.meta.last_log_id);
         let current = state_machine.get_current_snapshot().await.unwrap().unwrap();
@@ -140,14 +143,14 @@ fn full_disk_delays_committed_entries() {
     let mut log = open(&disk, NEVER).unwrap();
     propose(&mut log, &[cluster(), registered(1)]).unwrap();
     disk.set_capacity(Some(disk.used_bytes()));
-    let (copy, mut state_machine) = shared(log);
+    let (copy, state_machine) = shared(log);
     run(async {
         // Larger than the reserve.
         let changes = [("retention.ms".to_owned(), Some("1".repeat(300_000)))].into();
         let configs = TopicConfigChanged { topic: topic_id(1), changes }.into();
         let change = planned(&image(&copy), &[topic(1, "t"), configs]).unwrap();
         let committed = entries(1, vec![EntryPayload::Normal(change)]);
-        let mut applying = Box::pin(state_machine.apply(committed));
+        let mut applying = Box::pin(state_machine.append(&committed));
         let waited = tokio::time::timeout(Duration::from_secs(1), &mut applying).await;
         assert!(waited.is_err(), "{waited:?}");
         assert!(disk.stats().refused_as_full > 0);

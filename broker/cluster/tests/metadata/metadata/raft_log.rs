@@ -11,7 +11,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
-use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, Membership, RaftLogReader, Vote};
+use openraft::type_config::alias::{EntryOf, LogIdOf, VoteOf};
+use openraft::vote::leader_id_std::CommittedLeaderId;
+use openraft::{Entry, EntryPayload, LogId, Membership, RaftLogReader, Vote};
 use thalweg_cluster::{
     EntryId, MetadataIndex, MetadataLogError, ProposedChange, RaftLog, Term, Types, VoterId,
 };
@@ -60,11 +62,11 @@ fn open(disk: &SimDisk) -> RaftLog {
     log
 }
 
-fn id(term: u64, index: u64) -> LogId<VoterId> {
-    LogId::new(CommittedLeaderId::new(term, VoterId::default()), index)
+fn id(term: u64, index: u64) -> LogIdOf<Types> {
+    LogId::new(CommittedLeaderId::new(term), index)
 }
 
-fn entry(term: u64, index: u64, bytes: usize) -> Entry<Types> {
+fn entry(term: u64, index: u64, bytes: usize) -> EntryOf<Types> {
     let change = ProposedChange(Bytes::from(vec![u8::try_from(index % 251).unwrap(); bytes]));
     Entry { log_id: id(term, index), payload: EntryPayload::Normal(change) }
 }
@@ -72,9 +74,9 @@ fn entry(term: u64, index: u64, bytes: usize) -> Entry<Types> {
 /// The content of a log, as a voter sees it.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Content {
-    vote: Option<Vote<VoterId>>,
-    purged: Option<LogId<VoterId>>,
-    entries: Vec<Entry<Types>>,
+    vote: Option<VoteOf<Types>>,
+    purged: Option<LogIdOf<Types>>,
+    entries: Vec<EntryOf<Types>>,
 }
 
 impl Content {
@@ -86,17 +88,17 @@ impl Content {
         Self { vote: log.read_vote().await.unwrap(), purged: state.last_purged_log_id, entries }
     }
 
-    fn last(&self) -> LogId<VoterId> {
+    fn last(&self) -> LogIdOf<Types> {
         self.entries.last().map(|last| last.log_id).or(self.purged).unwrap()
     }
 }
 
 #[derive(Clone, Debug)]
 enum Step {
-    Vote(Vote<VoterId>),
-    Append(Vec<Entry<Types>>),
-    Truncate(LogId<VoterId>),
-    Purge(LogId<VoterId>),
+    Vote(VoteOf<Types>),
+    Append(Vec<EntryOf<Types>>),
+    TruncateAfter(LogIdOf<Types>),
+    Purge(LogIdOf<Types>),
 }
 
 impl Step {
@@ -106,7 +108,11 @@ impl Step {
         let term = content.vote.map_or(1, |vote| vote.leader_id.term);
         match rng.u8(0..10) {
             0..=1 => Self::Vote(Vote { committed: rng.bool(), ..Vote::new(term + 1, OTHER) }),
-            2 if !kept.is_empty() => Self::Truncate(rng.choice(kept).unwrap().log_id),
+            2 if !kept.is_empty() => {
+                let mut ids =
+                    content.purged.into_iter().chain(kept.iter().map(|entry| entry.log_id));
+                Self::TruncateAfter(ids.nth(rng.usize(..kept.len())).unwrap())
+            }
             3..=4 if !kept.is_empty() => Self::Purge(rng.choice(kept).unwrap().log_id),
             _ => {
                 let new = last.index + 1..=last.index + rng.u64(1..4);
@@ -121,7 +127,7 @@ impl Step {
         match self {
             Self::Vote(vote) => next.vote = Some(*vote),
             Self::Append(entries) => next.entries.extend(entries.iter().cloned()),
-            Self::Truncate(from) => next.entries.retain(|entry| entry.log_id < *from),
+            Self::TruncateAfter(last) => next.entries.retain(|entry| entry.log_id <= *last),
             Self::Purge(up_to) => {
                 next.purged = Some(*up_to);
                 next.entries.retain(|entry| entry.log_id > *up_to);
@@ -131,13 +137,12 @@ impl Step {
     }
 
     async fn take(self, log: &mut RaftLog) -> bool {
-        let done = match self {
-            Self::Vote(vote) => log.save_vote(&vote).await,
-            Self::Append(entries) => log.blocking_append(entries).await,
-            Self::Truncate(from) => log.truncate(from).await,
-            Self::Purge(up_to) => log.purge(up_to).await,
-        };
-        done.is_ok()
+        match self {
+            Self::Vote(vote) => log.save_vote(&vote).await.is_ok(),
+            Self::Append(entries) => log.blocking_append(entries).await.is_ok(),
+            Self::TruncateAfter(last) => log.truncate_after(Some(last)).await.is_ok(),
+            Self::Purge(up_to) => log.purge(up_to).await.is_ok(),
+        }
     }
 }
 
@@ -404,12 +409,12 @@ async fn write_golden(folder: &Path) -> Content {
     let files: Arc<dyn FileSystem> = Arc::new(OsFileSystem);
     let mut log = RaftLog::create(&files, folder, VOTER, LAST).unwrap();
     let blank = |index| Entry { log_id: id(2, index), payload: EntryPayload::Blank };
-    let voters = Membership::new(vec![[VOTER].into(), [VOTER, OTHER].into()], ());
+    let voters = Membership::new_with_defaults(vec![[VOTER].into(), [VOTER, OTHER].into()], []);
     let voters = Entry { log_id: id(2, 9), payload: EntryPayload::Membership(voters) };
     log.save_vote(&Vote::new_committed(2, VOTER)).await.unwrap();
     log.blocking_append([blank(7), entry(2, 8, 5)]).await.unwrap();
     log.blocking_append([voters, blank(10)]).await.unwrap();
-    log.truncate(id(2, 10)).await.unwrap();
+    log.truncate_after(Some(id(2, 9))).await.unwrap();
     log.purge(id(2, 7)).await.unwrap();
     Content::of(&mut log).await
 }

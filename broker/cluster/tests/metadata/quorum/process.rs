@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use openraft::storage::RaftLogStorage;
+use openraft::RaftLogReader;
 use thalweg_cluster::{
     ControllerLink, ControllerRoute, ControllerService, ControllerServiceOptions, FileMetadataLog,
     FileMetadataLogOptions, Heartbeats, HeartbeatsOptions, Image, JoinOptions, LivenessOptions,

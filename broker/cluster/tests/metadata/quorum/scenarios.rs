@@ -132,9 +132,10 @@ fn voter_without_its_log_does_not_vote_unless_defective() {
     check(scenario, Defect::BlankVoterVotes, "another image");
 }
 
-/// The controller leaves the voters, and asks at once to be a voter again, until that fails with
-/// `expected`. Returns the world and the former controller.
-fn leave_and_return(expected: &str) -> (QuorumWorld, BrokerId) {
+/// The controller leaves the voters, and asks at once to be a voter again.
+#[test]
+fn controller_that_left_the_voters_changes_them_no_more() {
+    let expected = MetadataLogError::NotLeader.to_string();
     let mut outcomes = Vec::new();
     // If the threads that write the logs are slow, the controller may change or step down
     // meanwhile.
@@ -149,7 +150,7 @@ fn leave_and_return(expected: &str) -> (QuorumWorld, BrokerId) {
             Some(quorum.change_voters(all.into_iter().collect()).await.err()?.to_string())
         };
         match world.with_quorum(controller, changes).unwrap() {
-            Some(error) if error.contains(expected) => return (world, controller),
+            Some(error) if error.contains(&expected) => return world.converge().unwrap(),
             outcome => outcomes.push(outcome),
         }
     }
@@ -157,15 +158,19 @@ fn leave_and_return(expected: &str) -> (QuorumWorld, BrokerId) {
 }
 
 #[test]
-fn controller_that_left_the_voters_changes_them_no_more() {
-    let (mut world, _) = leave_and_return(&MetadataLogError::NotLeader.to_string());
-    world.converge().unwrap();
-}
-
-#[test]
 fn controller_whose_raft_panics_by_a_defect_is_replaced() {
-    let _planted = plant(Defect::LeaverChangesVoters);
-    let (mut world, controller) = leave_and_return("panicked");
+    let mut world = QuorumWorld::new(1);
+    // If the threads that write the logs are slow, the controller may change meanwhile.
+    let panicked = (0..20).find_map(|_| {
+        world.converge().unwrap();
+        let controller = world.image().controller();
+        let all = world.image().voters().all().into_iter().collect();
+        let change = async move |quorum: Quorum| quorum.change_voters(all).await;
+        let _planted = plant(Defect::RaftPanics);
+        let error = world.with_quorum(controller, change).unwrap().unwrap_err();
+        error.to_string().contains("panicked").then_some(controller)
+    });
+    let controller = panicked.expect("Raft never panicked");
     world.until_served(&others(controller)).unwrap();
 }
 

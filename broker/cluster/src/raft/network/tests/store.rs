@@ -2,32 +2,30 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::io::Result;
 use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use openraft::storage::{LogFlushed, RaftLogStorage, RaftStateMachine};
-use openraft::{
-    Entry, EntryPayload, LogState, RaftLogReader, RaftSnapshotBuilder, Snapshot, SnapshotMeta,
-    StorageError, Vote,
-};
+use futures_util::{Stream, TryStreamExt};
+use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMachine};
+use openraft::{EntryPayload, LogIdOptionExt, LogState, RaftLogReader, RaftSnapshotBuilder};
 
-use crate::metadata::voters::VoterId;
-use crate::raft::types::{LogId, StoredMembership, metadata_index};
-use crate::raft::{Applied, ProposedChange, Types};
+use crate::raft::types::{
+    LogId, RaftEntry, Snapshot, SnapshotMeta, StoredMembership, Vote, metadata_index,
+};
+use crate::raft::{Applied, ProposedChange, SnapshotData, Types};
 
 /// The size of each change.
 pub(super) const CHANGE_BYTES: usize = 100 * 1024;
-
-type Result<T> = std::result::Result<T, StorageError<VoterId>>;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct MemoryLog(Arc<Mutex<LogContent>>);
 
 #[derive(Debug, Default)]
 struct LogContent {
-    vote: Option<Vote<VoterId>>,
+    vote: Option<Vote>,
     purged: Option<LogId>,
-    entries: BTreeMap<u64, Entry<Types>>,
+    entries: BTreeMap<u64, RaftEntry>,
 }
 
 impl MemoryLog {
@@ -37,10 +35,14 @@ impl MemoryLog {
 }
 
 impl RaftLogReader<Types> for MemoryLog {
+    async fn read_vote(&mut self) -> Result<Option<Vote>> {
+        Ok(self.content().vote)
+    }
+
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + Send>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<Entry<Types>>> {
+    ) -> Result<Vec<RaftEntry>> {
         Ok(self.content().entries.range(range).map(|(_, entry)| entry.clone()).collect())
     }
 }
@@ -58,28 +60,24 @@ impl RaftLogStorage<Types> for MemoryLog {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<VoterId>) -> Result<()> {
+    async fn save_vote(&mut self, vote: &Vote) -> Result<()> {
         self.content().vote = Some(*vote);
         Ok(())
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote<VoterId>>> {
-        Ok(self.content().vote)
-    }
-
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> Result<()>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> Result<()>
     where
-        I: IntoIterator<Item = Entry<Types>> + Send,
+        I: IntoIterator<Item = RaftEntry> + Send,
         I::IntoIter: Send,
     {
         let numbered = entries.into_iter().map(|entry| (entry.log_id.index, entry));
         self.content().entries.extend(numbered);
-        callback.log_io_completed(Ok(()));
+        callback.io_completed(Ok(()));
         Ok(())
     }
 
-    async fn truncate(&mut self, log_id: LogId) -> Result<()> {
-        self.content().entries.split_off(&log_id.index);
+    async fn truncate_after(&mut self, last: Option<LogId>) -> Result<()> {
+        self.content().entries.split_off(&last.next_index());
         Ok(())
     }
 
@@ -100,7 +98,7 @@ struct Collected {
     last: Option<LogId>,
     voters: StoredMembership,
     changes: Vec<u8>,
-    snapshot: Option<Snapshot<Types>>,
+    snapshot: Option<Snapshot>,
 }
 
 impl MemoryMachine {
@@ -122,20 +120,22 @@ pub(super) fn change(number: u32) -> ProposedChange {
 }
 
 impl RaftSnapshotBuilder<Types> for MemoryMachine {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<Types>> {
+    type SnapshotData = SnapshotData;
+
+    async fn build_snapshot(&mut self) -> Result<Snapshot> {
         let mut collected = self.collected();
-        let meta = SnapshotMeta {
-            last_log_id: collected.last,
-            last_membership: collected.voters.clone(),
-            snapshot_id: "snapshot".to_owned(),
-        };
-        let snapshot = Snapshot { meta, snapshot: Box::new(collected.changes.clone().into()) };
+        let meta =
+            SnapshotMeta { last_log_id: collected.last, last_membership: collected.voters.clone() };
+        let data =
+            SnapshotData { id: "snapshot".to_owned(), bytes: collected.changes.clone().into() };
+        let snapshot = Snapshot { meta, snapshot: data };
         collected.snapshot = Some(snapshot.clone());
         Ok(snapshot)
     }
 }
 
 impl RaftStateMachine<Types> for MemoryMachine {
+    type SnapshotData = SnapshotData;
     type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership)> {
@@ -143,13 +143,12 @@ impl RaftStateMachine<Types> for MemoryMachine {
         Ok((collected.last, collected.voters.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Applied>>
+    async fn apply<S>(&mut self, mut entries: S) -> Result<()>
     where
-        I: IntoIterator<Item = Entry<Types>> + Send,
-        I::IntoIter: Send,
+        S: Stream<Item = Result<EntryResponder<Types>>> + Unpin + Send,
     {
-        let mut collected = self.collected();
-        let apply = |entry: Entry<Types>| {
+        while let Some((entry, responder)) = entries.try_next().await? {
+            let mut collected = self.collected();
             collected.last = Some(entry.log_id);
             match entry.payload {
                 EntryPayload::Blank => {}
@@ -160,34 +159,32 @@ impl RaftStateMachine<Types> for MemoryMachine {
                     collected.voters = StoredMembership::new(Some(entry.log_id), voters);
                 }
             }
-            Applied::Changed(metadata_index(entry.log_id.index))
-        };
-        Ok(entries.into_iter().map(apply).collect())
+            if let Some(responder) = responder {
+                responder.send(Applied::Changed(metadata_index(entry.log_id.index)));
+            }
+        }
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Self {
         self.clone()
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<bytes::Bytes>> {
-        Ok(Box::default())
-    }
-
     async fn install_snapshot(
         &mut self,
-        meta: &SnapshotMeta<VoterId, openraft::EmptyNode>,
-        snapshot: Box<bytes::Bytes>,
+        meta: &SnapshotMeta,
+        snapshot: SnapshotData,
     ) -> Result<()> {
         *self.collected() = Collected {
             last: meta.last_log_id,
             voters: meta.last_membership.clone(),
-            changes: snapshot.to_vec(),
+            changes: snapshot.bytes.to_vec(),
             snapshot: Some(Snapshot { meta: meta.clone(), snapshot }),
         };
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>> {
+    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>> {
         Ok(self.collected().snapshot.clone())
     }
 }
