@@ -243,7 +243,7 @@ async fn flood_is_stopped_only_for_topics_of_the_last_week() {
         // The first measurement after a start has then renewed the stop.
         broker.metrics_until("the stop counts", |now| now.sum("thalweg_space_stops", "") > 0.5);
         let check = broker.run(&["cluster", "check", "--output=json"]).stdout;
-        assert!(check.contains("; the stop protects brief\""), "{check}");
+        assert!(check.contains("; the stop protects brief") && !check.contains("empty"), "{check}");
     }
     let skipped = std::fs::File::create(machine.path().join("skipped-seconds")).unwrap();
     skipped.set_len(8 * 24 * 60 * 60).unwrap();

@@ -216,6 +216,23 @@ async fn goes_on(kind: Kind, stop: Stop) {
     assert!(newest.take(kept.try_into().unwrap()).eq((count - kept..count).rev()), "{stored}");
 }
 
+/// Nothing hurries the compaction while `share_disks` is off, so the topic fills the disk.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
+async fn compaction_frees_a_full_disk() {
+    let site = Site::start(Kind::Compacted, Stop::Flood);
+    site.run("cluster set share_disks=false");
+    site.run("topic alter team.main --config min.compaction.lag.ms=1h");
+    let producer = site.producer(Duration::ZERO).await;
+    while publish(&producer, 0).await.is_ok() {}
+    site.run("cluster set share_disks=true");
+    let stored = site.run("consume team.main --format %o").lines().count();
+    assert!(stored as u64 > site.records_in(80), "the minimum lag has not held: {stored}");
+
+    site.run("topic alter team.main --config min.compaction.lag.ms=0 --yes");
+    until_async("it resumes", async || publish(&producer, 0).await).await;
+}
+
 async fn follow_hint(kind: Kind, stop: Stop) {
     let site = Site::start(kind, stop);
     let keys = if kind == Kind::CompactedQueue { 3 } else { u64::MAX };
