@@ -585,6 +585,9 @@ impl ControllerRequest {
             }
             Self::ChangeMerge { topic, newer, change, validate_only } => {
                 let records = controller::change_merge(image, *topic, *newer, *change)?;
+                if *validate_only {
+                    controller::check_merge_room(image, *topic, *newer, rules)?;
+                }
                 Ok(done(unless(*validate_only, records)))
             }
             Self::PurgeTopics { topics } => {

@@ -19,11 +19,12 @@ use super::partition_draft::raise_leader_epochs;
 use super::plan::ControllerPlan;
 use super::topics::find_deletable;
 use super::trash::{RestoreOrder, restore};
-use super::{Refusal, TopicSelector};
+use super::{Refusal, Rules, TopicSelector};
 use crate::metadata::field::variants;
 use crate::metadata::image::{Image, Topic};
 use crate::metadata::record::{MetadataRecord, TopicDeleted, TopicRenamed};
 use crate::metadata::trashed::{TopicMerge, Trashed};
+use crate::space::CopyRoom;
 
 variants! {
     #[derive(Copy)]
@@ -85,6 +86,19 @@ pub(crate) fn change_merge(
                 .refuse("another command or a timeout has interrupted the merge; repeat it"))
         }
     }
+}
+
+/// Refuses a merge whose copy would not fit. Only the check before a merge asks this, because
+/// `Begin` also renews the lease of a copy that is under way.
+pub(crate) fn check_merge_room(
+    image: &Image,
+    id: TopicId,
+    newer: TopicId,
+    rules: &Rules,
+) -> Result<(), Refusal> {
+    let topics = MergedTopics::find(image, id, newer)?;
+    let admitted = CopyRoom::new(image, &rules.usage).admit_merge(topics.deleted, topics.newer);
+    admitted.map_err(|reason| topics.refuse(&reason))
 }
 
 impl<'a> MergedTopics<'a> {

@@ -93,7 +93,7 @@ pub(crate) use heads::{
     report_store, restart_uploads, suspect,
 };
 pub(crate) use isr::change_isr;
-pub(crate) use merge::change_merge;
+pub(crate) use merge::{change_merge, check_merge_room};
 pub(crate) use mirrors::promote;
 pub(crate) use move_requests::{finish_moves, move_replicas};
 pub(crate) use plan::ControllerPlan;

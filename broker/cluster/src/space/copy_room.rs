@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
+use thalweg_protocol::{BrokerId, DirectoryId, TopicId, TopicPartition};
 use thalweg_units::readable_size;
 
 use super::limit_room::LimitRoom;
@@ -18,6 +18,8 @@ use crate::usage::{DiskUsage, UsageReports, listed_disk};
 pub(crate) struct CopyRoom<'a> {
     image: &'a Image,
     reports: &'a UsageReports,
+    /// A topic whose bytes leave its limits with the end of the copy.
+    replaced: Option<TopicId>,
     /// The disks of the brokers that were targets so far.
     brokers: BTreeMap<BrokerId, Vec<DiskRoom>>,
 }
@@ -30,7 +32,7 @@ struct DiskRoom {
 
 impl<'a> CopyRoom<'a> {
     pub(crate) const fn new(image: &'a Image, reports: &'a UsageReports) -> Self {
-        Self { image, reports, brokers: BTreeMap::new() }
+        Self { image, reports, replaced: None, brokers: BTreeMap::new() }
     }
 
     /// Admits a copy of the partition on each of the `brokers` that has no replica of it. A
@@ -49,6 +51,22 @@ impl<'a> CopyRoom<'a> {
         Ok(())
     }
 
+    /// Admits a copy of the `newer` topic into each replica of the `deleted` topic, which then takes
+    /// its place within the limits.
+    pub(crate) fn admit_merge(mut self, deleted: &Topic, newer: &Topic) -> Result<(), String> {
+        self.replaced = Some(newer.id);
+        for (target, source) in deleted.partitions.iter().zip(newer.partitions.iter()) {
+            let stored = self.size(deleted, target);
+            // After an interrupted merge, any part of the deleted topic may consist of copies.
+            let copied_max = if deleted.merge().is_some() { stored } else { 0 };
+            let bytes = self.size(newer, source).saturating_sub(copied_max);
+            for replica in &target.replicas {
+                self.admit(replica, newer, bytes, stored.saturating_add(bytes))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Takes room for `bytes` on the disk of `target`, and for `limited_bytes` within the limits of
     /// the topic there.
     fn admit(
@@ -63,16 +81,16 @@ impl<'a> CopyRoom<'a> {
         if bytes > disk.bytes {
             let [bytes, room] = [bytes, disk.bytes].map(readable_size);
             return Err(format!(
-                "the copy needs {bytes} on broker {broker}, whose disk can take {room} before it \
-                 passes {} %; free space there, or add a disk",
+                "the copy of a partition needs {bytes} on broker {broker}, whose disk can take only \
+                 {room} more before it passes {} %; free space there, or add a disk",
                 DiskUsage::FULL_PERCENT
             ));
         }
         if let Some(room) = disk.limits.of(topic).filter(|room| limited_bytes > *room) {
             let [bytes, room] = [limited_bytes, room].map(readable_size);
             return Err(format!(
-                "the topic would gain {bytes} on broker {broker}, where its `space_limit` leaves \
-                 {room}; raise that limit with `thalweg cluster set`"
+                "a partition needs {bytes} on broker {broker}, where the topic's `space_limit` leaves \
+                 only {room} more; raise that limit with `thalweg cluster set`"
             ));
         }
         disk.take(topic, bytes, limited_bytes);
@@ -111,13 +129,15 @@ impl<'a> CopyRoom<'a> {
             let on_disk =
                 report.replicas.iter().filter(|it| disk_of(it.0) == Some(usage.directory));
             let logs = on_disk.map(|(partition, bytes)| (partition.topic, *bytes));
+            let logs = logs.filter(|(topic, _)| Some(*topic) != self.replaced);
             DiskRoom {
                 id: usage.directory,
                 bytes: usage.room_below(DiskUsage::FULL_PERCENT),
                 limits: LimitRoom::below(100, image, usage.capacity(), logs),
             }
         };
-        self.brokers.insert(broker, report.disks.iter().map(room).collect());
+        let disks = report.disks.iter().map(room).collect();
+        self.brokers.insert(broker, disks);
         for (topic, partition, _) in image.moves() {
             let is_arriving = partition.adding().any(|added| added == broker);
             let Some(replica) = partition.replica(broker).filter(|_| is_arriving) else { continue };

@@ -536,6 +536,7 @@ impl Partition {
         self.check_can_commit()?;
         if !append.is_empty() {
             self.check_space(WritePriority::Ordinary)?;
+            self.check_room_for_copy(append.batches.len())?;
         }
         let seals_gap = self.has_only_deleted_transactions();
         let log = self.open(&mut guard)?;

@@ -184,10 +184,12 @@ impl Partition {
     }
 
     /// Refuses further bytes of an ordered copy that would take the last space of the disk.
-    pub fn check_room_for_copy(&self, bytes: usize) -> Result<(), PartitionError> {
+    pub(super) fn check_room_for_copy(&self, bytes: usize) -> Result<(), PartitionError> {
         if self.directory.shares().has_room_for_copy(bytes as u64) {
             return Ok(());
         }
+        // The work that frees this log's space must not wait for the appends that are refused.
+        self.set_slack_bytes(Some(0));
         let path = self.dir().path().display().to_string();
         Err(PartitionError::NoRoomForCopy { name: self.to_string(), path })
     }

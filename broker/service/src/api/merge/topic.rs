@@ -11,6 +11,7 @@ use crate::api::topics::wait_for_image;
 use crate::api::{
     Authorized, Call, Checked, Context, Failure, Guard, Operation, Resource, Services, Started,
 };
+use crate::replication::measure_usage;
 
 impl Call for MergeTopicRequest {
     type Response = MergeTopicResponse;
@@ -45,6 +46,11 @@ async fn take_step(
     let validate_only = step == MergeStep::Check;
     let mut audited =
         AuditedChanges::begin(context, validate_only, [Intent::on_cluster(detail.clone())]);
+    // A single broker sends no reports of its usage, which the check of the room needs.
+    if validate_only && image.brokers().len() == 1 {
+        let incarnation = image.broker(services.table.me()).map_or(0, |me| me.incarnation);
+        services.metadata.set_usage(measure_usage(&services.table, &image, incarnation));
+    }
     let request = ChangeMerge { topic, newer, change, validate_only };
     audited.check(services.metadata.execute(request, context.timeout).await)?;
     // The renewal of a lease is no change.
