@@ -28,7 +28,7 @@ use super::error::StartError;
 use super::listening::{Listening, RECOVERING};
 use super::lost_metadata::{record_loss, report_loss};
 use super::marks::{add_marks, keep_marks};
-use super::security::{check_exposure, check_mode, check_volume, note_opening};
+use super::security::{check_exposure, check_mode, check_new_cluster, note_opening};
 use super::sockets::endpoints;
 use super::supervision::{supervised, supervised_threads};
 use crate::server::peers::{PeerLinks, metadata_version_of_all};
@@ -115,7 +115,9 @@ impl Joining<'_> {
             StartRole::Controller(cluster) if cluster == image.cluster() => {
                 self.check_others(&image, broker)?;
             }
-            StartRole::Controller(_) if image.is_empty() => check_volume(&self.listening.config)?,
+            StartRole::Controller(_) if image.is_empty() => {
+                check_new_cluster(&self.listening.config)?
+            }
             StartRole::Voter(cluster) if !self.keeps_vote(&image, broker)? => {
                 role = StartRole::Observer(cluster);
             }

@@ -78,8 +78,12 @@ pub(super) fn check_exposure(listening: &Listening, image: &Image) -> Result<(),
     address.map_or(Ok(()), |address| Err(StartError::OpenByOmission(address)))
 }
 
-/// Refuses to form a cluster that ends with its container only because a setting is missing.
-pub(super) fn check_volume(config: &BrokerConfig) -> Result<(), StartError> {
+/// Refuses to form a cluster that ends with its container, or deletes records early, only because a
+/// setting or its unit is missing.
+pub(super) fn check_new_cluster(config: &BrokerConfig) -> Result<(), StartError> {
+    if let Some(refusal) = &config.default_in_seconds {
+        return Err(StartError::DefaultInSeconds(refusal.clone()));
+    }
     match &config.folder_without_volume {
         Some(folder) if !config.has_kafka_settings => Err(StartError::NoVolume(folder.clone())),
         _ => Ok(()),

@@ -87,7 +87,8 @@ fn automatic_creation_inherits_from_the_trash() {
 fn topics_of_a_queue_inherit_from_the_trash() {
     let (_folder, broker) = super::broker();
     good(&broker, "topic create jobs dlq.mail -c retention.ms=-1");
-    good(&broker, "topic delete jobs dlq.mail --yes");
+    good(&broker, "topic delete jobs --yes");
+    good(&broker, "topic delete dlq.mail --yes");
     good(&broker, "queue create mail --topic jobs --create-topics");
     for name in ["jobs", "dlq.mail"] {
         let described = good(&broker, &format!("topic describe {name}"));
