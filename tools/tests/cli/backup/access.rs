@@ -99,7 +99,7 @@ fn first_backup_lacks_no_group_unnoticed() {
     assert_eq!(create("a").good().json()["groups"], 1);
 
     secured.run("acl add backup describe --group pay* --deny").good();
-    create("b").failed(1, &["pay [uncounted-groups]"]);
+    create("b").failed(1, &["pay, payroll [uncounted-groups]"]);
     assert_eq!(create("b --accept uncounted-groups").good().json()["groups"], 0);
 }
 
