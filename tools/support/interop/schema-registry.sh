@@ -10,7 +10,7 @@
 #   apicurio    Records whose schemas are in Apicurio Registry are shown and found, before and after `thalweg schema import`.
 #   oracles     Java's Avro and Python's libraries judge our checks of compatibility.
 #
-# Needs Java 11 or 17, Maven, Python, Node and Go. This distribution of Apicurio keeps its schemas in memory. The output of
+# Needs Java, Maven, Python, Node and Go. This distribution of Apicurio keeps its schemas in memory. The output of
 # Apicurio and of the last brokers is left in target/schema-registry/.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
@@ -18,6 +18,7 @@ source tools/support/interop/dump-tool/kafka.sh
 source benches/peers/kafka-broker.sh
 source benches/peers/thalweg-broker.sh
 
+# An old release on purpose: the manual promises that its API `ccompat/v6` can be read.
 version=2.3.1.Final
 sources=tools/support/interop/schema-registry
 installed=$PWD/target/schema-registry
