@@ -28,6 +28,9 @@
 //! - `power_cut`: The same as `leaders` when one broker loses power, or all do.
 //! - `registry`: Rival schemas are registered at all brokers while the leader of `_schemas` is
 //!   killed. No confirmed schema is lost, no id is given twice, and no two rivals are admitted.
+//! - `folders`: Folders on one file system share its space, and the mount point of a missing disk
+//!   gets no replica.
+//! - `room`: Moves, further replicas, merges, restores and mirrors leave the last space of a disk.
 //! - `removal`: A broker that was removed while it was isolated stops when it reaches the others.
 //! - `sick`: A broker with a blocked port, a slow or hanging disk, or repeated crashes loses its
 //!   duties and names the cause. A leader that is cut off sends Kafka's clients away.
@@ -76,6 +79,7 @@ mod failover;
 mod faults;
 mod feed;
 mod floods;
+mod folders;
 mod forming;
 mod growing;
 pub mod keys;
@@ -92,6 +96,7 @@ mod readers;
 mod registry;
 mod removal;
 mod restored;
+mod room;
 mod sick;
 mod small_installation;
 mod source;

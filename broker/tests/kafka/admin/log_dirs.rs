@@ -35,3 +35,18 @@ async fn replica_is_a_future_one_until_it_has_moved() {
     disks.throttle(0).await;
     until_async("it has moved", async || futures(client).await == [None, Some(false)]).await;
 }
+
+/// The tool compares the reported path with the path in its file as a text.
+#[tokio::test]
+async fn folder_is_described_without_its_final_slash() {
+    let mut fixture = Fixture::start();
+    fixture.stop();
+    let mut plain = String::new();
+    fixture.restart_with(|config| {
+        plain = config.data_dirs[0].display().to_string();
+        config.data_dirs[0] = format!("{plain}/").into();
+    });
+    let client = &mut KafkaClient::connect(&fixture).await;
+    let dirs = client.call(4, &DescribeLogDirsRequest { topics: None }).await.results;
+    assert_eq!(dirs[0].log_dir, plain);
+}
