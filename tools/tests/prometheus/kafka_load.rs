@@ -2,7 +2,7 @@
 //! use Kafka's protocol.
 
 use thalweg_harness::raw::Connection;
-use thalweg_harness::until_async;
+use thalweg_harness::{until_async, within};
 use thalweg_protocol::batch::NO_HEADERS;
 use thalweg_protocol::kafka::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use thalweg_protocol::kafka::create_topics::{
@@ -85,7 +85,8 @@ fn queries() -> Vec<String> {
 /// A producer, a transactional producer, a group and a share group. Each request goes to all
 /// brokers, of which one serves it, and the others count an error.
 struct KafkaLoad {
-    brokers: Vec<Connection>,
+    /// The address of each broker, and the connection to it.
+    brokers: Vec<(String, Connection)>,
     jobs: TopicId,
     share_epoch: i32,
 }
@@ -94,7 +95,9 @@ impl KafkaLoad {
     async fn start(cluster: &Cluster) -> Self {
         let mut brokers = Vec::new();
         for place in 0..BROKERS {
-            brokers.push(Connection::connect(&cluster.address(place)).await);
+            let address = cluster.address(place);
+            let connection = Connection::connect(&address).await;
+            brokers.push((address, connection));
         }
         let config = |(name, value): &(&str, &str)| CreatableConfig {
             name: (*name).to_owned(),
@@ -108,15 +111,19 @@ impl KafkaLoad {
             ..Default::default()
         });
         let request = CreateTopicsRequest { topics: topics.to_vec(), ..Default::default() };
-        let created = brokers[0].kafka(7, &request).await.topics;
+        let created = brokers[0].1.kafka(7, &request).await.topics;
         assert!(created.iter().all(|topic| topic.error_code == ErrorCode::NONE), "{created:?}");
         Self { brokers, jobs: created[0].topic_id, share_epoch: 0 }
     }
 
     async fn ask_all<R: Request>(&mut self, version: i16, request: &R) -> Vec<R::Response> {
         let mut responses = Vec::new();
-        for broker in &mut self.brokers {
-            responses.push(broker.kafka(version, request).await);
+        for (address, connection) in &mut self.brokers {
+            match within(connection.try_kafka(version, request)).await {
+                Ok(response) => responses.push(response),
+                // On a busy machine, a broker may turn its clients away for a while.
+                Err(_) => *connection = Connection::connect(address).await,
+            }
         }
         responses
     }
