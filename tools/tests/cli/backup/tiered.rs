@@ -278,7 +278,7 @@ fn store_wins_over_the_aborts_of_a_restore() {
         let data = format!("from-{backup}");
         site.run(&format!("backup restore {backup} --data-dir {data}")).good();
         let copy = start(&site, &data, "store");
-        line(&copy, "remote attach --yes").good();
+        line(&copy, "remote attach --yes --accept partial-transactions").good();
         let read = line(&copy, "consume events --timeout 1min").good().stdout;
         assert_eq!(read, "one\ntwo\nthree\nopen\n", "{backup}");
     }
