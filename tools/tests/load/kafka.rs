@@ -9,7 +9,7 @@ use thalweg_protocol::{PartitionIndex, TimestampMs};
 pub fn batch_of(value: &str) -> BatchBuilder {
     let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
     builder
-        .try_append(TimestampMs::NONE, Some(b"key"), Some(value.as_bytes()), NO_HEADERS)
+        .try_append(TimestampMs::new(1), Some(b"key"), Some(value.as_bytes()), NO_HEADERS)
         .unwrap();
     builder
 }

@@ -3,7 +3,6 @@
 
 use thalweg_harness::raw::Connection;
 use thalweg_harness::{until_async, within};
-use thalweg_protocol::batch::NO_HEADERS;
 use thalweg_protocol::kafka::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use thalweg_protocol::kafka::create_topics::{
     CreatableConfig, CreatableTopic, CreateTopicsRequest,
@@ -11,6 +10,9 @@ use thalweg_protocol::kafka::create_topics::{
 use thalweg_protocol::kafka::end_txn::EndTxnRequest;
 use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
+use thalweg_protocol::kafka::incremental_alter_configs::{
+    ConfigChange, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource,
+};
 use thalweg_protocol::kafka::init_producer_id::InitProducerIdRequest;
 use thalweg_protocol::kafka::offset_commit::{CommitPartition, CommitTopic, OffsetCommitRequest};
 use thalweg_protocol::kafka::produce::ProduceRequest;
@@ -18,7 +20,7 @@ use thalweg_protocol::kafka::share_acknowledge::{SharePartition, ShareTopic};
 use thalweg_protocol::kafka::share_fetch::ShareFetchRequest;
 use thalweg_protocol::kafka::share_group_heartbeat::ShareGroupHeartbeatRequest;
 use thalweg_protocol::kafka::{ErrorCode, Request};
-use thalweg_protocol::{Sequence, TimestampMs, TopicId};
+use thalweg_protocol::{MemberEpoch, Sequence, TopicId};
 
 use super::queries::{of_alerts, of_dashboard};
 use super::server::Prometheus;
@@ -26,12 +28,17 @@ use crate::cluster::brokers::{BROKERS, Cluster};
 use crate::cluster::keys::Keys;
 use crate::load::kafka::{batch_of, produce_request, write_of};
 
-/// The selectors of alerts whose series exist only during their fault, or in a copier.
-const ONLY_IN_A_FAULT: &[&str] = &["thalweg_migrate_"];
+/// Parts of the selectors of alerts whose series no client can cause within a test: they need a
+/// copier, an operator's pause, or jobs that have waited for days.
+const BEYOND_CLIENTS: [&str; 4] =
+    ["thalweg_migrate_", "limit=\"paused\"", "queue_held_bytes", "queue_hold_ends_seconds"];
 
-const TOPICS: [(&str, &[(&str, &str)]); 3] = [
+const GROUP_RESOURCE: i8 = 32;
+
+const TOPICS: [(&str, &[(&str, &str)]); 4] = [
     ("jobs", &[]),
     ("table", &[("cleanup.policy", "compact"), ("segment.ms", "100")]),
+    ("tiny", &[("max.message.bytes", "1")]),
     ("archive", &[("remote.storage.enable", "true"), ("segment.ms", "100")]),
 ];
 
@@ -47,9 +54,10 @@ async fn every_query_has_a_value_with_kafkas_clients() {
     settings.extend(["groups.lag_interval_ms=200ms", "tiering.upload_delay_ms=100ms"]);
     settings.push("storage.compaction_check_interval_ms=200ms");
     let mut cluster = Cluster::start(&settings);
+    cluster.run(&["cluster", "set", "space_limit.*=1GiB"]).good();
     let ports: Vec<_> = (0..BROKERS).map(|place| cluster.broker(place).http.clone()).collect();
     let ports: Vec<_> = ports.iter().map(|url| url.rsplit('/').next().unwrap()).collect();
-    let prometheus = Prometheus::start(&ports).await;
+    let prometheus = Prometheus::start(&ports, "3s").await;
     let mut load = KafkaLoad::start(&cluster).await;
 
     let mut open = queries();
@@ -74,11 +82,10 @@ fn queries() -> Vec<String> {
             let (name, rest) = rest.split_at(name_end.unwrap_or(rest.len()));
             let labels = if rest.starts_with('{') { &rest[..=rest.find('}').unwrap()] } else { "" };
             let filter = if name.ends_with("_bucket") { " > 0" } else { "" };
-            if !ONLY_IN_A_FAULT.iter().any(|it| name.starts_with(it)) {
-                queries.push(format!("{name}{labels}{filter}"));
-            }
+            queries.push(format!("{name}{labels}{filter}"));
         }
     }
+    queries.retain(|query| !BEYOND_CLIENTS.iter().any(|part| query.contains(part)));
     queries
 }
 
@@ -88,6 +95,7 @@ struct KafkaLoad {
     /// The address of each broker, and the connection to it.
     brokers: Vec<(String, Connection)>,
     jobs: TopicId,
+    worker_epoch: MemberEpoch,
     share_epoch: i32,
 }
 
@@ -113,7 +121,25 @@ impl KafkaLoad {
         let request = CreateTopicsRequest { topics: topics.to_vec(), ..Default::default() };
         let created = brokers[0].1.kafka(7, &request).await.topics;
         assert!(created.iter().all(|topic| topic.error_code == ErrorCode::NONE), "{created:?}");
-        Self { brokers, jobs: created[0].topic_id, share_epoch: 0 }
+        let one_lock = ConfigChange {
+            name: "share.partition.max.record.locks".to_owned(),
+            config_operation: 0,
+            value: Some("1".to_owned()),
+        };
+        let resources = vec![IncrementalAlterConfigsResource {
+            resource_type: GROUP_RESOURCE,
+            resource_name: "workers".to_owned(),
+            configs: vec![one_lock],
+        }];
+        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        let altered = brokers[0].1.kafka(1, &request).await.responses;
+        assert_eq!(altered[0].error_code, ErrorCode::NONE, "{altered:?}");
+        Self {
+            brokers,
+            jobs: created[0].topic_id,
+            worker_epoch: MemberEpoch::new(0),
+            share_epoch: 0,
+        }
     }
 
     async fn ask_all<R: Request>(&mut self, version: i16, request: &R) -> Vec<R::Response> {
@@ -199,25 +225,23 @@ impl KafkaLoad {
         }
     }
 
-    /// Takes jobs and finishes none, until a limit of the queue holds up the rest.
+    /// Takes a job and never finishes it, so that the limit of locks holds up the rest.
     async fn work(&mut self) {
         let join = ShareGroupHeartbeatRequest {
             group_id: "workers".to_owned(),
             member_id: "worker".to_owned(),
+            member_epoch: self.worker_epoch,
             subscribed_topic_names: Some(vec!["jobs".to_owned()]),
             ..Default::default()
         };
-        self.ask_all(1, &join).await;
-        let mut jobs = batch_of("job");
-        for _ in 0..500 {
-            jobs.try_append(TimestampMs::NONE, None, Some(b"job"), NO_HEADERS).unwrap();
-        }
-        self.ask_all(9, &produce_request("jobs", -1, jobs.build_unsequenced())).await;
+        let mut responses = self.ask_all(1, &join).await.into_iter();
+        let joined = responses.find(|it| it.error_code == ErrorCode::NONE);
+        self.worker_epoch = joined.map_or(MemberEpoch::new(0), |it| it.member_epoch);
         let fetch = ShareFetchRequest {
             group_id: Some(join.group_id),
             member_id: Some(join.member_id),
             share_session_epoch: self.share_epoch,
-            max_records: 5_000,
+            max_records: 1,
             topics: vec![ShareTopic {
                 topic_id: self.jobs,
                 partitions: vec![SharePartition::default()],

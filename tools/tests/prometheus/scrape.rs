@@ -25,7 +25,7 @@ async fn prometheus_agrees_with_clients() {
     let often = ["groups.lag_interval_ms=200ms", "storage.compaction_check_interval_ms=200ms"];
     let mut broker = Broker::start_set(&folder.path().join("data"), &often, &[]);
     let target = broker.http.trim_start_matches("http://").to_owned();
-    let prometheus = Prometheus::start(&[&target]).await;
+    let prometheus = Prometheus::start(&[&target], "200ms").await;
     // A separate client, whose connections close before the others.
     connect(&broker).admin().create_topic(NewTopic::new("load").partitions(3)).await.unwrap();
     let client = connect(&broker);

@@ -19,8 +19,8 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Scrapes these addresses five times a second.
-    pub async fn start(targets: &[&str]) -> Self {
+    /// Scrapes these addresses with this interval, which is also the timeout of a scrape.
+    pub async fn start(targets: &[&str], interval: &str) -> Self {
         let targets = targets.join("\", \"");
         let program = program("prometheus");
         let folder = tempfile::tempdir().unwrap();
@@ -29,7 +29,7 @@ impl Prometheus {
             let text = fs::read_to_string(project().join("config/prometheus").join(file)).unwrap();
             let text = text
                 .replace("127.0.0.1:9644", &targets)
-                .replace("interval: 15s", "interval: 200ms");
+                .replace("interval: 15s", &format!("interval: {interval}"));
             fs::write(folder.path().join(file), text).unwrap();
         }
         let port = ClosedPort::reserve();
