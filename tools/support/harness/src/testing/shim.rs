@@ -20,7 +20,7 @@ impl Shim {
         let source = folder.path().join("shim.c");
         std::fs::write(&source, include_str!("shim.c")).unwrap();
         let built = Command::new("cc")
-            .args(["-shared", "-fPIC", "-O1", "-o"])
+            .args(["-std=gnu23", "-shared", "-fPIC", "-O1", "-o"])
             .arg(folder.path().join("shim.so"))
             .arg(source)
             .arg("-ldl")
