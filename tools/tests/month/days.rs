@@ -10,6 +10,7 @@ use thalweg_test::history::Journal;
 use super::alarms::Alarms;
 use super::ballast;
 use super::calendar::{Calendar, HOUR};
+use super::changelog::Changelog;
 use super::fleet::Fleet;
 use super::flood::{FLOOD, logged_stops};
 use super::retention::Retention;
@@ -26,6 +27,7 @@ pub struct Month {
     pub random: Rng,
     /// The day on which the group has left the topic of the jobs.
     pub jobs_left: Option<u32>,
+    changelog: Changelog,
     journal: Journal,
     pub retention: Retention,
     /// The alarms of the fault that exists.
@@ -44,6 +46,7 @@ impl Month {
         let mut fleet = Fleet::form(violations.folder(), brokers, tick, &calendar);
         violations.await_none("the new cluster", || Alarms::default().compare_check(&fleet));
         ballast::create(&mut fleet);
+        let changelog = Changelog::create(&fleet);
         let traffic = Traffic::start(&fleet.addresses(), tick, &journal, &calendar);
         let retention = Retention::new();
         Self {
@@ -52,6 +55,7 @@ impl Month {
             calendar,
             random,
             jobs_left: None,
+            changelog,
             journal,
             retention,
             fault: None,
@@ -83,15 +87,28 @@ impl Month {
         self.pass_hours(afternoon);
         self.traffic.await_records();
         let was_producing = self.drain();
+        let is_ordinary = was_producing && self.fault.is_none();
+        if is_ordinary {
+            self.rewrite_changelog();
+        }
         self.pass_hours(12 - afternoon);
         self.violations.day += 1;
         self.check_night();
+        if is_ordinary {
+            self.rewrite_changelog();
+        }
         if was_producing {
             self.traffic.start_producers();
         }
         let dawn = self.random.u32(4..=8);
         self.pass_hours(dawn);
         self.pass_hours(12 - dawn);
+    }
+
+    fn rewrite_changelog(&mut self) {
+        self.violations
+            .await_none("the changelog", || self.changelog.crowded_replicas(&self.fleet));
+        self.changelog.rewrite(&self.fleet);
     }
 
     /// Stops the producers, and waits for the consumers. Returns whether producers were running.
@@ -232,6 +249,8 @@ impl Month {
         let read = self.traffic.read_all();
         self.violations.add(CheckOutcome::Failed, &self.retention.missing("a reader", &read));
         self.violations.add(CheckOutcome::Failed, &self.retention.lingering("a reader", &read));
+        self.violations
+            .add(CheckOutcome::Failed, self.changelog.difference(&self.fleet).as_slice());
         // The worker may not have noted its last jobs yet. No other anomaly ever disappears.
         self.violations.await_none("the history", || self.traffic.anomalies());
     }

@@ -9,9 +9,10 @@ use rustix::process::Signal;
 use thalweg_harness::{runtime, until_blocking};
 
 use super::alarms::Alarms;
+use super::ballast::idle_topics;
 use super::calendar::{DAY, HOUR};
 use super::days::Month;
-use super::fleet::{DISK_MEBIBYTES, Disk, FREE_MEBIBYTES_MIN, Fleet};
+use super::fleet::{DISK_MEBIBYTES, FREE_MEBIBYTES_MIN, Fleet};
 use super::flood::{FLOOD, Flood, logged_stops};
 use super::retention::RETENTION;
 use super::topics::{COMPACTED, PLAIN};
@@ -307,7 +308,7 @@ fn added_disk(month: &mut Month) {
     begin_flood(month);
     // The cluster cannot spare another broker while one has a full disk.
     let mut ids = month.fleet.ids();
-    ids.sort_by_cached_key(|id| month.fleet.machine(*id).disks().map(Disk::used_bytes).max());
+    ids.sort_by_cached_key(|id| month.fleet.machine(*id).disks().map(|it| it.used_percent()).max());
     for id in ids.into_iter().rev() {
         month.fleet.stop(id);
         month.fleet.machine(id).disk_count += 1;
@@ -325,6 +326,13 @@ fn begin_flood(month: &mut Month) {
         let is_logged = logged_stops(fleet).len() > earlier_stops;
         let unlogged = (!is_logged).then(|| "no broker has logged the stop".to_owned());
         unlogged.into_iter().chain(unnamed_flood(fleet)).collect()
+    });
+    let idle = idle_topics(month.day());
+    month.await_none("the protected topics", |fleet| {
+        let check = fleet.run("cluster check --output json").json();
+        let problems = check["problems"].as_array().unwrap().iter();
+        let stops = problems.filter(|it| it["code"] == "topic-stopped").map(ToString::to_string);
+        stops.filter(|stop| idle.iter().any(|topic| stop.contains(topic))).collect()
     });
     month.traffic.await_records();
 }

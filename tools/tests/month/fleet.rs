@@ -35,7 +35,10 @@ fn settings(tick: Duration) -> [String; 7] {
 }
 
 /// The space for the segments of a disk. It is small, so that a flood is cheap.
-pub const ROOM_BYTES: u64 = 24 << 20;
+const ROOM_BYTES: u64 = 24 << 20;
+
+/// The second disk of the first machine has this much less room.
+const SMALLER_BY_MEBIBYTES: u64 = 6;
 
 /// The setting `storage.free_bytes_min`. Writes resume a tenth above it, which with its default
 /// would be more than the whole disk.
@@ -50,7 +53,22 @@ pub struct Disk {
 }
 
 impl Disk {
-    pub fn used_bytes(self) -> u64 {
+    /// The value of the staged machine by which this disk is smaller than the others.
+    fn lacking_file(&self) -> PathBuf {
+        format!("{}-lacks-mebibytes", self.path.display()).into()
+    }
+
+    /// The space for its segments while it is healthy.
+    pub fn room_bytes(&self) -> u64 {
+        ROOM_BYTES - (self.lacking_file().metadata().map_or(0, |file| file.len()) << 20)
+    }
+
+    /// The share of that space which its segments take.
+    pub fn used_percent(&self) -> u64 {
+        self.used_bytes() * 100 / self.room_bytes()
+    }
+
+    pub fn used_bytes(&self) -> u64 {
         staged::segment_bytes(&self.path)
     }
 }
@@ -111,6 +129,8 @@ impl Fleet {
         let mut fleet =
             Self { folder: folder.to_owned(), settings: settings(tick), machines: BTreeMap::new() };
         let ids: Vec<_> = (0..brokers).map(|rack| fleet.add_machine(rack, calendar)).collect();
+        let smaller = fleet.machine(ids[0]).disks().last().unwrap();
+        File::create(smaller.lacking_file()).unwrap().set_len(SMALLER_BY_MEBIBYTES).unwrap();
         fleet.start(&ids);
         fleet
     }
@@ -209,9 +229,13 @@ impl Fleet {
 
     /// Runs a client command, whose arguments are separated by spaces.
     pub fn run(&self, line: &str) -> Ran {
+        self.run_with(line, b"")
+    }
+
+    pub fn run_with(&self, line: &str, input: &[u8]) -> Ran {
         let mut command = thalweg();
         command.env("THALWEG_BROKER", self.addresses()).args(line.split(' '));
-        run(command.args(["--timeout", "2m"]), b"")
+        run(command.args(["--timeout", "2m"]), input)
     }
 
     /// The warnings and errors that brokers have logged since the last call.

@@ -9,7 +9,7 @@ use thalweg_client::{Client, Compression, ErrorCode, Record};
 use thalweg_harness::{DEADLINE, runtime};
 use tokio::time::{sleep, timeout};
 
-use super::fleet::{Disk, Fleet, ROOM_BYTES};
+use super::fleet::Fleet;
 
 pub const FLOOD: &str = "clicks";
 const PARTITIONS: i32 = 4;
@@ -70,9 +70,9 @@ impl Flood {
     fn record_bytes(&self, fleet: &Fleet, partition: i32) -> usize {
         let folder = format!("{}-{partition}", self.topic_id);
         let disks = fleet.machines().flat_map(|(_, machine)| machine.disks());
-        let used = disks.filter(|disk| disk.path.join(&folder).exists()).map(Disk::used_bytes);
-        let used = used.filter(|bytes| *bytes < ROOM_BYTES / 100 * 97).max().unwrap_or(0);
-        let way = (ROOM_BYTES / 100 * 84).saturating_sub(used);
+        let own = disks.filter(|disk| disk.path.join(&folder).exists() && disk.used_percent() < 97);
+        let ways = own.map(|disk| (disk.room_bytes() / 100 * 84).saturating_sub(disk.used_bytes()));
+        let way = ways.min().unwrap_or(u64::MAX);
         (way / 4).clamp(RECORD_BYTES_MIN, RECORD_BYTES_MAX).try_into().unwrap()
     }
 }

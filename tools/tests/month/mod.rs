@@ -1,6 +1,7 @@
 //! Real brokers live through a month of ordinary events, with a fast clock and steady traffic.
 //!
-//! Each broker has a rack of its own and two small disks. Each night has five checks:
+//! Each broker has a rack of its own and two small disks, and one of all disks is smaller still.
+//! Each night has six checks:
 //!
 //! | file | check |
 //! |---|---|
@@ -8,6 +9,7 @@
 //! | `retention` | No record goes early, and none outlasts its stated time on any replica. |
 //! | `alarms` | `cluster check` and the alerts name exactly the faults that exist. |
 //! | `flood` | No broker has stopped another topic than the one that floods the disks. |
+//! | `changelog` | A compacted topic keeps its state, and stays below its limit without a stop. |
 //! | `days` | Without a fault, no broker has logged a warning. |
 //!
 //! `events` has the table of events. `docs/internals/testing.md` has the variables and the limits.
@@ -15,6 +17,7 @@
 mod alarms;
 mod ballast;
 mod calendar;
+mod changelog;
 mod days;
 mod events;
 mod fleet;
