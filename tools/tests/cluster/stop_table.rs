@@ -223,6 +223,8 @@ async fn compaction_frees_a_full_disk() {
     let site = Site::start(Kind::Compacted, Stop::Flood);
     site.run("cluster set share_disks=false");
     site.run("topic alter team.main --config min.compaction.lag.ms=1h");
+    // The copy of a segment may take half of `storage.free_bytes_min`.
+    site.run("topic alter team.main --config segment.bytes=512KiB");
     let producer = site.producer(Duration::ZERO).await;
     while publish(&producer, 0).await.is_ok() {}
     site.run("cluster set share_disks=true");
