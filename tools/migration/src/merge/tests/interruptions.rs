@@ -96,6 +96,7 @@ async fn application_goes_on_between_two_attempts() {
         accident.step(MergeStep::Begin, 0).await.unwrap();
         let hold = accident.step(MergeStep::Hold, 0).await.unwrap();
         accident.step(MergeStep::Release, hold).await.unwrap();
+        accident.step(MergeStep::Release, 0).await.unwrap();
         accident.send("a5").await;
         accident.consume("billing", "a4").await;
         accident.work("a4", &[]).await;
