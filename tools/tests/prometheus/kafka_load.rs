@@ -28,10 +28,15 @@ use crate::cluster::brokers::{BROKERS, Cluster};
 use crate::cluster::keys::Keys;
 use crate::load::kafka::{batch_of, produce_request, write_of};
 
-/// Parts of the selectors of alerts whose series no client can cause within a test: they need a
+/// Parts of the queries to which no client can give a value within a test: they need a restart, a
 /// copier, an operator's pause, or jobs that have waited for days.
-const BEYOND_CLIENTS: [&str; 4] =
-    ["thalweg_migrate_", "limit=\"paused\"", "queue_held_bytes", "queue_hold_ends_seconds"];
+const BEYOND_CLIENTS: [&str; 5] = [
+    "changes(process_start_time_seconds",
+    "thalweg_migrate_",
+    "limit=\"paused\"",
+    "queue_held_bytes",
+    "queue_hold_ends_seconds",
+];
 
 const GROUP_RESOURCE: i8 = 32;
 
