@@ -116,7 +116,7 @@ impl Joining<'_> {
                 self.check_others(&image, broker)?;
             }
             StartRole::Controller(_) if image.is_empty() => {
-                check_new_cluster(&self.listening.config)?
+                check_new_cluster(&self.listening.config)?;
             }
             StartRole::Voter(cluster) if !self.keeps_vote(&image, broker)? => {
                 role = StartRole::Observer(cluster);
