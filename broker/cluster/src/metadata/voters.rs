@@ -24,7 +24,7 @@ fields! {
         /// The metadata entry that named them, and its term.
         pub named_by: MetadataIndex,
         pub term: Term,
-        /// The groups of which each needs a majority: one, or the old and the new one while the
+        /// The groups of which each needs a majority: one, or the old and the new ones while the
         /// voters change; none while one broker alone keeps the metadata.
         pub groups: Vec<Vec<VoterId>>,
         /// Brokers that receive the entries and do not vote yet.

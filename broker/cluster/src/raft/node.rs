@@ -188,6 +188,9 @@ fn config(entries_kept: u64) -> Config {
         election_timeout_max: 60_000,
         // A voter that was restored from a backup needs entries again that it had confirmed.
         allow_log_reversion: Some(true),
+        // A copy of the metadata that stalls must not stop this voter's votes and appends. The
+        // queue holds only ranges of entries that the log has anyway.
+        enable_unbounded_state_machine_buffer: Some(true),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(entries_kept),
         max_in_snapshot_log_to_keep: entries_kept,
         ..Config::default()
