@@ -24,10 +24,13 @@ impl TopicConfig {
         config
     }
 
-    /// Whether `retention.ms` has its built-in value. That value proves no decision even where it
-    /// is set: the protection of a topic stores it, and Kafka's sample files have it.
-    pub fn has_default_retention(&self) -> bool {
-        self.retention_ms == Self::default().retention_ms
+    /// Whether `retention.ms` is the built-in value, or a longer value of these `defaults`. Such a
+    /// value proves no decision about this topic, even where the topic has it: its protection
+    /// stores the default, and Kafka's sample files have the built-in value.
+    pub fn has_default_retention(&self, defaults: &TopicOverrides) -> bool {
+        let built_in_ms = Self::default().retention_ms;
+        let default_ms = Self::resolve(defaults, &BTreeMap::new()).retention_ms;
+        self.retention_ms == built_in_ms || self.retention_ms == default_ms.max(built_in_ms)
     }
 
     /// The values of the settings that decide which records are kept, by name.

@@ -83,7 +83,8 @@ impl PartitionSettings {
     /// Resolves the settings: the topic's own ones, then the broker's defaults.
     pub fn of_topic(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> Self {
         let topic = TopicConfig::resolve(&broker.topic_defaults, own);
-        Self { has_default_retention: topic.has_default_retention(), ..Self::new(broker, &topic) }
+        let has_default_retention = topic.has_default_retention(&broker.topic_defaults);
+        Self { has_default_retention, ..Self::new(broker, &topic) }
     }
 
     /// The settings of a topic whose defaults are resolved already.

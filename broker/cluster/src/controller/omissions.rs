@@ -40,8 +40,7 @@ pub(super) fn hold_defaults(plan: &mut ControllerPlan, before: &Image) -> Result
     decided.retain(|key, _| !was_held.contains(&key.as_str()));
     let mut held = BTreeSet::new();
     for wanted in wanted_defaults(&decided, &reports(plan.image())) {
-        let keeps_less =
-            |trial: &Configs| any_keeps_less(before, own_settings(before), &former, trial);
+        let keeps_less = |trial: &Configs| any_keeps_less(own_settings(before), &former, trial);
         held.extend(restricting_keys(&former, &wanted, keeps_less));
     }
     let held = Vec::from_iter(held);
@@ -97,7 +96,6 @@ fn own_settings(image: &Image) -> impl Iterator<Item = &Configs> {
 /// Whether a topic with one of these settings keeps less under the defaults `trial` than under the
 /// defaults `former`.
 fn any_keeps_less<'a>(
-    image: &Image,
     mut topics: impl Iterator<Item = &'a Configs>,
     former: &Configs,
     trial: &Configs,
@@ -106,19 +104,8 @@ fn any_keeps_less<'a>(
     let trial = TopicOverrides::stored(trial.clone());
     topics.any(|own| {
         let before = TopicConfig::resolve(&former, own);
-        may_keep_less(image, &before, &TopicConfig::resolve(&trial, own))
+        !restrictions(&before, &TopicConfig::resolve(&trial, own)).is_empty()
     })
-}
-
-/// Only the default retention waits for queues, so even a longer retention can delete their jobs
-/// and dead letters. The controller knows the settings of queues, but not their topics.
-fn may_keep_less(image: &Image, before: &TopicConfig, after: &TopicConfig) -> bool {
-    let ends_holds = before.has_default_retention()
-        && !after.has_default_retention()
-        && after.retention_limits().ms.is_some();
-    let is_queue = |configs: &Configs| configs.keys().any(|key| key.starts_with("share."));
-    !restrictions(before, after).is_empty()
-        || ends_holds && image.group_configs().iter().any(|(_, configs)| is_queue(configs))
 }
 
 /// The edit that ends the holds of the defaults which a request sets or resets.
@@ -132,7 +119,6 @@ pub(super) fn end_holds(image: &Image, asked: &[SettingEdit]) -> Option<SettingE
 /// Refuses a request that replaces all settings of a topic, if `altered` keeps less because of the
 /// settings that the request omits.
 pub(super) fn check_replacement(
-    image: &Image,
     topic: &Topic,
     asked: &TopicChange,
     altered: &Configs,
@@ -145,7 +131,7 @@ pub(super) fn check_replacement(
     with_omitted.extend(altered.clone());
     let resolve = |own: &Configs| TopicConfig::resolve(&rules.topic_defaults, own);
     let before = resolve(&with_omitted);
-    let keeps_less = |trial: &Configs| may_keep_less(image, &before, &resolve(trial));
+    let keeps_less = |trial: &Configs| !restrictions(&before, &resolve(trial)).is_empty();
     let omitted = restricting_keys(&with_omitted, altered, keeps_less);
     if omitted.is_empty() {
         return Ok(());
@@ -173,7 +159,7 @@ pub fn check_omitted_defaults(
     // A topic without settings stands for those that this broker does not know yet.
     let plain = Configs::new();
     let topics = || own_settings(image).chain([&plain]);
-    let keeps_less = |trial: &Configs| any_keeps_less(image, topics(), &with_omitted, trial);
+    let keeps_less = |trial: &Configs| any_keeps_less(topics(), &with_omitted, trial);
     let omitted = restricting_keys(&with_omitted, &wanted, keeps_less);
     let Some(first) = omitted.first() else { return Ok(()) };
     let reason = omission_reason(&omitted, &with_omitted, KafkaSetting::name_of_default);

@@ -204,7 +204,7 @@ pub(crate) fn alter(
     let configs = configs::altered(image, topic, &altered, asked, rules)?;
     let configs = mirrors::keep_settings(topic, asked, configs)?;
     let configs = protection::check_change(topic, asked, configs, rules)?;
-    omissions::check_replacement(image, topic, asked, &configs, rules)?;
+    omissions::check_replacement(topic, asked, &configs, rules)?;
     registry_topic::check(image, &topic.name, altered.partitions.len(), &configs)?;
     registry_topic::check_validation(image, &topic.name, &configs, rules)?;
     plan.add(replicas::reconfigure(&altered, configs, rules))?;

@@ -24,8 +24,6 @@ pub(crate) const CATCH_UP_RATE: &str = "replica_catch_up_bytes_per_second_max";
 pub const SHARE_DISKS: &str = "share_disks";
 /// The topic settings whose defaults are held, separated by commas.
 pub(crate) const HELD_DEFAULTS: &str = "held_defaults";
-/// Why even a longer retention may be held.
-const DEFAULT_WAITS: &str = " (only these seven days wait for the jobs and dead letters of queues)";
 /// Set from the creation of a cluster until a controller's settings admit everybody.
 const NEEDS_ACCESS_CHOICE: &str = "needs_access_choice";
 const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
@@ -168,10 +166,7 @@ impl ClusterSettings {
             let others: BTreeSet<_> =
                 values.filter(|value| value != held).map(|value| format!("{value:?}")).collect();
             let others = Vec::from_iter(others).join(" or ");
-            let is_default_retention = Defaults::topic_key(name) == Some("retention.ms")
-                && Defaults::default().value(name).as_ref() == Some(held);
-            let why = if is_default_retention { DEFAULT_WAITS } else { "" };
-            Some(format!("{name} stays {held:?} instead of {others}{why}"))
+            Some(format!("{name} stays {held:?} instead of {others}"))
         };
         let held: Vec<_> = names.iter().filter_map(describe).collect();
         (!held.is_empty()).then(|| {

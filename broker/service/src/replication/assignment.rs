@@ -103,7 +103,7 @@ impl AssignmentOptions {
             settings.log.segment_bytes = settings.log.segment_bytes.min(bytes_max);
         }
         settings.may_have_jobs = !topic.internal;
-        settings.has_default_retention = config.has_default_retention();
+        settings.has_default_retention = config.has_default_retention(defaults);
         // A merge reads its copies back.
         if self.table.has_lost_metadata() && !topic.internal || topic.merge().is_some() {
             settings.keep_all_records();

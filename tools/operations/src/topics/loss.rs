@@ -91,7 +91,7 @@ pub fn losses<'a>(
             new.retain(|key, value| {
                 !matches!(value, NewValue::Unknown) || sets_itself(&topic, key)
             });
-            let mut effects = by_settings(admin, &topic, &new).await;
+            let mut effects = by_settings(admin, &topic, &new, false).await;
             effects.extend(replicas.and_then(|count| by_replicas(&topic, count)));
             let partitions = change.partitions.and_then(|count| usize::try_from(count).ok());
             if partitions.is_some_and(|count| count > topic.partitions.len()) {
@@ -134,7 +134,7 @@ pub fn losses_by_defaults<'a>(
             for topic in &topics {
                 let mut new = new.clone();
                 new.retain(|key, _| !sets_itself(topic, key));
-                losses.extend(sentences(topic, &by_settings(admin, topic, &new).await));
+                losses.extend(sentences(topic, &by_settings(admin, topic, &new, true).await));
             }
         }
         let hidden = match count_hidden(admin).await {
@@ -170,7 +170,7 @@ pub(crate) async fn losses_of_letters(admin: &Admin, name: &str) -> Result<Vec<S
         topic => topic?,
     };
     let config = resolve(&topic, &NewValues::new());
-    if !config.has_default_retention() || !config.cleanup_policy.deletes() {
+    if !config.has_default_retention(&inherited(&topic)) || !config.cleanup_policy.deletes() {
         return Ok(Vec::new());
     }
     let effect = by_age(admin, &topic, config.retention_ms.unsigned_abs(), true).await;
@@ -219,7 +219,7 @@ pub fn merge_effects<'a>(
         });
         let new: NewValues =
             decisive.map(|(key, value)| (key.clone(), NewValue::Implied(value.clone()))).collect();
-        let mut effects = by_settings(admin, &newer, &new).await;
+        let mut effects = by_settings(admin, &newer, &new, false).await;
         effects.extend(by_replicas(&newer, replicas));
         Ok(MergeEffects { dropped_settings, losses: sentences(&newer, &effects) })
     })
@@ -296,7 +296,18 @@ fn by_partitions(topic: &DescribedTopic, new: &NewValues) -> Option<String> {
     resolve(topic, new).cleanup_policy.compacts().then(|| format!("is compacted: {effect}"))
 }
 
-async fn by_settings(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> Vec<String> {
+/// The settings that a topic takes from the defaults.
+fn inherited(topic: &DescribedTopic) -> TopicOverrides {
+    let inherited = topic.configs.iter().filter(|config| config.source != ConfigSource::Topic);
+    TopicOverrides::stored(inherited.map(|it| (it.key.clone(), it.value.clone())).collect())
+}
+
+async fn by_settings(
+    admin: &Admin,
+    topic: &DescribedTopic,
+    new: &NewValues,
+    are_defaults: bool,
+) -> Vec<String> {
     if new.is_empty() || RecordCount::of(topic).is_zero() {
         return Vec::new();
     }
@@ -326,7 +337,11 @@ async fn by_settings(admin: &Admin, topic: &DescribedTopic, new: &NewValues) -> 
             Restriction::NoTiering => Some(by_end_of_tiering(admin, topic).await),
         });
     }
-    let ends_holds = before.has_default_retention() && !after.has_default_retention();
+    // A longer default goes on waiting for queues, and a shorter default is a restriction.
+    let defaults = inherited(topic);
+    let ends_holds = !are_defaults
+        && before.has_default_retention(&defaults)
+        && !after.has_default_retention(&defaults);
     if effects.is_empty() && ends_holds && after.cleanup_policy.deletes() {
         effects
             .extend(by_end_of_holds(admin, topic, before.retention_ms, after.retention_ms).await);

@@ -119,12 +119,12 @@ fn start_with_a_longer_retention_deletes_no_job() {
     days.pass_retention();
     assert_eq!(days.broker.stop(), 0);
     days.broker = Days::start_broker_with(&days.folder, &["topic_defaults.retention.ms=8d"]);
-    days.pass_retention();
+    days.broker.run_with(&["produce", "witness"], b"old\n").good();
+    days.skip(12);
+    days.await_records("witness", "");
     assert_eq!(days.records("jobs"), "waiting\n");
-    let checked = run(&days.broker, "cluster check").stdout;
-    assert!(checked.contains("only these seven days wait for the jobs"), "{checked}");
-    run(&days.broker, "cluster set --reset topic_defaults.retention.ms --yes").good();
-    days.await_records("jobs", "");
+    let described = run(&days.broker, "topic describe witness").good().stdout;
+    assert!(described.contains("691200000"), "the longer retention applies: {described}");
 }
 
 #[test]

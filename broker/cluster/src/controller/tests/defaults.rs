@@ -1,12 +1,12 @@
 //! The cluster's defaults for topics, and the brokers' reports of their own.
 
-use thalweg_config::{AppliedDefaults, Defaults, TopicConfig};
+use thalweg_config::{Defaults, TopicConfig};
 use thalweg_protocol::ErrorCode;
 
 use super::*;
-use crate::controller::{TopicSettings, check_omitted_defaults, plan_new_cluster};
+use crate::controller::{TopicSettings, plan_new_cluster};
 use crate::metadata::cluster_settings::SettingEdit;
-use crate::metadata::record::{DEFAULTS_SINCE, GroupConfigChanged, OPERATIONS_SINCE};
+use crate::metadata::record::{DEFAULTS_SINCE, OPERATIONS_SINCE};
 
 const RETENTION: &str = "topic_defaults.retention.ms";
 const POLICY: &str = "topic_defaults.cleanup.policy";
@@ -127,33 +127,6 @@ fn command_that_names_a_held_default_ends_its_hold() {
         cluster.report_on_all(&[(DURABILITY, "synced")]);
         assert_eq!(cluster.applied_to("t").retention_ms, expected);
         assert_eq!(cluster.image.settings().warnings_of_defaults(), [""; 0]);
-    }
-}
-
-#[test]
-fn longer_retention_keeps_less_only_beside_queues() {
-    const MONTH: &str = "2592000000";
-    for (setting, retention, keeps_less) in [
-        ("share.delivery.count.limit", MONTH, true),
-        ("share.delivery.count.limit", "-1", false),
-        ("consumer.session.timeout.ms", MONTH, false),
-    ] {
-        let mut cluster = ControllerCluster::with_partition(&[]);
-        cluster.report_on_all(&[]);
-        let changes = [(setting.to_owned(), Some("9".to_owned()))].into();
-        let changed = GroupConfigChanged { group: "jobs".to_owned(), changes };
-        let image = &cluster.image;
-        cluster.image =
-            image.with_entry(image.index().next(), image.term(), &[changed.into()]).unwrap();
-        cluster.report_on_all(&[(RETENTION, retention)]);
-        assert_eq!(cluster.held() == "retention.ms=604800000", keeps_less);
-
-        let broker = Defaults::from_entries([(RETENTION, retention)]);
-        let week = Defaults::from_entries([(RETENTION, "604800000")]);
-        let defaults = AppliedDefaults { cluster: week, broker };
-        let omitted = SettingEdit { broker: BrokerId::NONE, name: RETENTION.into(), value: None };
-        let checked = check_omitted_defaults(&cluster.image, &defaults, &[omitted]);
-        assert_eq!(checked.is_err(), keeps_less);
     }
 }
 
