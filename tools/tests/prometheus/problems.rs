@@ -23,6 +23,7 @@ const WITHOUT_ALERT: &[(&str, &[ProblemKind])] = &[
     ),
     ("found once, in the segments of earlier releases", &[ProblemKind::ReplicasDiffer]),
     ("the mistake of a client, which gets an error", &[ProblemKind::RequestsRefused]),
+    ("follows from a missing disk, which has an alert", &[ProblemKind::FolderUnconfirmed]),
     ("harmless, and ends by itself", &[ProblemKind::ExpiryDelayed]),
     ("a choice of the operator", &[ProblemKind::SingleReplica, ProblemKind::RuleBroken]),
     (
