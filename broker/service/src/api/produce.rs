@@ -116,6 +116,13 @@ pub struct AppendedBatch {
     pub log_start: Offset,
 }
 
+/// Whether the connection stays open after this refusal of a write without a response. Closing it
+/// sends the client to another leader, which does not help during a stop or the last step of a
+/// merge. It would also drop the client's requests for other topics.
+pub const fn keeps_connection(code: ErrorCode) -> bool {
+    matches!(code, ErrorCode::StorageFull | ErrorCode::NotEnoughReplicas)
+}
+
 impl Response {
     fn note_refusals(&self, services: &Services, meter: &ClientMeter) {
         for (partition, result) in &self.items {
@@ -133,11 +140,11 @@ impl Response {
         }
     }
 
-    /// The first failure, for a request without a response. A lack of space comes last, because
-    /// only the other failures close the connection.
+    /// The first failure, for a request without a response. Failures that
+    /// [keep the connection](keeps_connection) come last.
     fn failure(self) -> Result<(), Failure> {
         let failures = self.items.into_iter().filter_map(|(_, outcome)| outcome.err());
-        failures.min_by_key(|failure| failure.code == ErrorCode::StorageFull).map_or(Ok(()), Err)
+        failures.min_by_key(|failure| keeps_connection(failure.code)).map_or(Ok(()), Err)
     }
 }
 

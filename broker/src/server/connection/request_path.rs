@@ -16,6 +16,7 @@ use thalweg_protocol::kafka::ApiKey;
 use thalweg_runtime::Monotonic;
 use thalweg_runtime::transport::is_closed_by_peer;
 use thalweg_service::api::Context;
+use thalweg_service::api::produce::keeps_connection;
 
 use super::Connection;
 use super::login::{Login, Screened};
@@ -206,9 +207,7 @@ impl Connection {
                 log_limits(code.as_slice(), &self.peer, &self.log_limiter, &*self.clock);
                 let now = self.end_handling(&request);
                 request.timer.end(now);
-                // A closed connection sends the client to another leader, which a stopped topic
-                // does not have. It would also drop the client's requests for other topics.
-                if code != Some(ErrorCode::StorageFull) {
+                if !code.is_some_and(keeps_connection) {
                     result.map_err(|failure| Closed::Unanswerable(failure.message))?;
                 }
             }

@@ -1,11 +1,13 @@
 //! `trash restore --merge` beside consumers, retries of producers, and elections.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use tempfile::TempDir;
-use thalweg_client::Client;
+use thalweg_client::{Acks, Client, Record};
 use thalweg_harness::member::MemberProcess;
 use thalweg_harness::raw::Connection;
-use thalweg_harness::{Broker, Ran, until_async};
+use thalweg_harness::{Broker, Ran, until, until_async};
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, Compression};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::init_producer_id::InitProducerIdRequest;
@@ -184,4 +186,27 @@ async fn newer_topic_never_gets_the_epoch_of_the_copies() {
     }
     run(&broker, MERGE).good();
     assert_eq!(records(&broker), "1");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn hold_drops_no_unacknowledged_write_of_another_topic() {
+    const COUNT: i64 = 300;
+    let (_folder, broker) = with_topic("");
+    let client = Client::builder().bootstrap(&broker.address).build().unwrap();
+    let admin = client.admin();
+    let topic = admin.describe_topic("orders").await.unwrap().id;
+    replace_topic(&broker);
+    run(&broker, "topic create visits --partitions 1").good();
+    let newer = admin.describe_topic("orders").await.unwrap().id;
+    for step in [MergeStep::Begin, MergeStep::Hold] {
+        admin.merge_topic(MergeTopicRequest { topic, newer, step, hold: 0 }).await.unwrap();
+    }
+    let producer = client.producer().acks(Acks::None).linger(Duration::ZERO).build().await.unwrap();
+    for _ in 0..COUNT {
+        for topic in ["orders", "visits"] {
+            producer.send(Record::to(topic).value("x")).await.unwrap().await.unwrap();
+        }
+    }
+    until("all visits are stored", || broker.records("visits") == COUNT).await;
+    assert!(broker.records("orders") < COUNT, "the hold has refused nothing");
 }
