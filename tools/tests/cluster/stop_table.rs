@@ -257,6 +257,8 @@ async fn follow_hint(kind: Kind, stop: Stop) {
             Kind::CompactedQueue => "run their workers",
         })
         .await;
+    let has_jobs = matches!(kind, Kind::Queue | Kind::CompactedQueue);
+    assert_eq!(hint.contains("run their workers"), has_jobs, "{hint}");
     let may_delete = matches!(kind, Kind::Deleting | Kind::Both | Kind::Queue);
     assert_eq!(hint.contains(" retention.bytes="), may_delete, "{hint}");
     match kind {

@@ -29,11 +29,15 @@ pub(super) fn remedy_for(image: &Image, stop: &SpaceStop, topic: &Topic) -> Stri
     }
     let policy = config.cleanup_policy;
     let mut remedy = more_space;
-    if policy.compacts() && has_jobs {
+    if has_jobs && (policy.compacts() || config.has_default_retention(&defaults)) {
+        let work = if policy.compacts() { "compaction" } else { "retention" };
         remedy = format!(
-            "compaction of {name} waits for unfinished jobs, which `thalweg queue list` shows: run \
+            "{work} of {name} waits for unfinished jobs, which `thalweg queue list` shows: run \
              their workers, or {remedy}"
         );
+    } else if policy.compacts() && config.min_compaction_lag_ms > 0 {
+        let command = alter("min.compaction.lag.ms=0");
+        remedy = format!("{remedy}, or let compaction reach the recent values with {command}");
     } else if policy.compacts() && !policy.deletes() {
         remedy =
             format!("{remedy}, because compaction keeps the last record of each key of {name}");

@@ -46,6 +46,8 @@ pub(super) struct CompactedFile {
     pub(super) tombstones: Tombstones,
     /// The new file differs from the old one.
     pub(super) is_changed: bool,
+    /// The size beyond which the file would take the disk's last space.
+    pub(super) bytes_max: u64,
 }
 
 impl CompactedFile {
@@ -71,6 +73,7 @@ impl CompactedFile {
             index: IndexBuilder::new(u64::from(index_interval_bytes)),
             tombstones: Tombstones::Unknown,
             is_changed: false,
+            bytes_max: u64::MAX,
         })
     }
 

@@ -21,6 +21,7 @@ use super::output::CompactedFile;
 use super::request::CompactionStats;
 use super::source::CompactionInput;
 use super::transactions::{Aborts, BatchContent, KeptTransactions};
+use crate::error::LogError;
 use crate::segment::{Segment, Tombstones};
 
 /// The inputs of a pass.
@@ -141,6 +142,10 @@ impl Rewrite {
             written.map_err(|error| CompactionError::io("write", output.path(), error))?;
             if let Some((offset, horizon)) = self.kept_tombstone.take().zip(kept_horizon) {
                 output.tombstones = output.tombstones.min(Tombstones::Next { horizon, offset });
+            }
+            if output.bytes() > output.bytes_max {
+                let path = output.path().to_owned();
+                return Err(LogError::StorageFull { action: "compact into", path }.into());
             }
             if !pace(bytes + output.bytes().saturating_sub(before)) {
                 return Err(CompactionError::Stopped);

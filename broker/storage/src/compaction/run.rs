@@ -248,6 +248,7 @@ impl Run<'_> {
         let output = CompactedFile::create(first, &path, self.options.index_interval_bytes);
         let mut output = output.map_err(|error| self.write_failed(&path, error))?;
         output.tombstones = Tombstones::Absent;
+        output.bytes_max = self.room();
         let read_before = self.totals.read_bytes;
         let written = self.write_group(group, first, rules, &mut output, pace);
         if written.is_err() || (!output.is_changed && group.len() == 1) {
@@ -276,6 +277,13 @@ impl Run<'_> {
         self.totals.before_bytes += self.totals.read_bytes - read_before;
         self.totals.after_bytes += bytes;
         Ok(())
+    }
+
+    /// The most bytes of a new file: all but the reserve, or half of a smaller rest.
+    fn room(&self) -> u64 {
+        let dir = &self.reader.shared.dir;
+        let room = |free: u64| free - dir.free_bytes_min().min(free / 2);
+        dir.last_space().map_or(u64::MAX, |space| room(space.free))
     }
 
     /// Only compaction can free a disk that a compacted log has filled. Its new file takes at most
