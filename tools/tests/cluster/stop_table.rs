@@ -135,9 +135,9 @@ impl Site {
     }
 
     /// A producer that repeats refused records for this long.
-    async fn producer(&self, patience: Duration) -> Producer {
+    async fn producer(&self, timeout: Duration) -> Producer {
         let builder = client_of(&self.broker).producer().compression(Compression::None);
-        builder.linger(Duration::ZERO).storage_full_timeout(patience).build().await.unwrap()
+        builder.linger(Duration::ZERO).storage_full_timeout(timeout).build().await.unwrap()
     }
 
     /// Returns when the worker has finished this many jobs, so none was removed before.

@@ -164,9 +164,9 @@ fn open_connection_follows_changes_of_its_quota() {
     let mut throttle = broker.connect("ann", "app");
     assert_eq!(broker.pause_ms(&mut throttle, Produced(9_000), 0), 0);
     broker.set(EACH_USER, ProducerByteRate, 1_000.0);
-    assert_eq!(broker.pause_ms(&mut throttle, Produced(9_000), 0), 8_000);
+    assert_eq!(broker.pause_ms(&mut throttle, Produced(5_000), 0), 4_000);
     broker.set(EACH_USER, ProducerByteRate, 8_000.0);
-    assert_eq!(broker.pause_ms(&mut throttle, Produced(0), 0), 1_000);
+    assert_eq!(broker.pause_ms(&mut throttle, Produced(0), 0), 500);
     broker.edit(AccessEdit::RemoveQuota { entity: EACH_USER, key: ProducerByteRate });
     assert_eq!(broker.pause_ms(&mut throttle, Produced(9_000), 0), 0);
 }

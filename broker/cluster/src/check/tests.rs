@@ -263,7 +263,8 @@ fn first_voter_waits_for_the_others() {
 
 #[test]
 fn every_report_of_a_broker_is_listed_but_blocks_no_stop() {
-    for &kind in ProblemKind::ALL {
+    // A broker's report of a stopped topic only adds a producer to the entry of that stop.
+    for &kind in ProblemKind::ALL.iter().filter(|kind| **kind != ProblemKind::TopicStopped) {
         let mut cluster = Cluster::of_three();
         cluster.report(3, kind);
         let result = cluster.check(None);

@@ -201,7 +201,9 @@ impl RaftLogStorage<Types> for RaftLog {
     {
         let entries = entries.into_iter().inspect(|entry| {
             let names_voters = matches!(entry.payload, EntryPayload::Membership(_));
-            assert!(!(names_voters && planted(Defect::RaftPanics)), "a planted defect");
+            if planted(Defect::RaftPanics) {
+                assert!(!names_voters, "a planted defect");
+            }
         });
         let items = entries.map(LogContentChange::Entry).collect();
         self.writer.submit(items, ChangeResultSender::Flushed(callback));

@@ -15,8 +15,8 @@ use openraft::vote::leader_id_std::CommittedLeaderId;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 
 use super::types::{
-    self, LogId, ProposedChange, RaftEntry, Snapshot, SnapshotData, SnapshotMeta, StoredMembership,
-    Types, Vote,
+    self, LogId, ProposedChange, RaftEntry, RaftSnapshot, SnapshotData, SnapshotMeta,
+    StoredMembership, Types, Vote,
 };
 use crate::metadata::entry_id::{EntryId, MetadataIndex, Term};
 use crate::metadata::field::{MetadataField, fields, variants};
@@ -382,8 +382,8 @@ impl SnapshotPiece {
     }
 }
 
-impl From<&Snapshot> for SnapshotEnd {
-    fn from(Snapshot { meta, snapshot }: &Snapshot) -> Self {
+impl From<&RaftSnapshot> for SnapshotEnd {
+    fn from(RaftSnapshot { meta, snapshot }: &RaftSnapshot) -> Self {
         let voters = meta.last_membership.log_id().as_ref();
         let membership = meta.last_membership.membership();
         Self {
@@ -396,14 +396,14 @@ impl From<&Snapshot> for SnapshotEnd {
 
 impl SnapshotEnd {
     /// The snapshot with these bytes, which the leader of `term` has sent.
-    pub(super) fn snapshot(&self, term: Term, bytes: Bytes) -> Result<Snapshot, DecodeError> {
+    pub(super) fn snapshot(&self, term: Term, bytes: Bytes) -> Result<RaftSnapshot, DecodeError> {
         if self.last.term > term {
             let found = self.last.term.get().cast_signed();
             return Err(DecodeError::Value { what: "SnapshotEnd.last", found });
         }
         let last_membership = membership(&self.voters)?;
         let meta = SnapshotMeta { last_log_id: self.last.try_into()?, last_membership };
-        Ok(Snapshot { meta, snapshot: SnapshotData { id: self.id.clone(), bytes } })
+        Ok(RaftSnapshot { meta, snapshot: SnapshotData { id: self.id.clone(), bytes } })
     }
 }
 

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use super::messages::{AppendReply, SnapshotReply, VoteReply, VoterRequest, decode, encode};
 use super::node_state::NodeState;
 use super::snapshot_pieces::pieces;
-use super::types::{ProposedChange, RaftEntry, Snapshot, SnapshotData, Types, Vote};
+use super::types::{ProposedChange, RaftEntry, RaftSnapshot, SnapshotData, Types, Vote};
 use crate::metadata::field::MetadataField;
 use crate::metadata::voters::VoterId;
 
@@ -126,7 +126,8 @@ impl RemoteVoter {
     ) -> Result<AppendResult<Types>, PeerError> {
         let bytes: usize = request.entries.iter().map(change_bytes).sum();
         let is_timed = !request.entries.is_empty() && bytes <= TIMED_BYTES_MAX;
-        let (previous, last) = (request.prev_log_id, request.last_log_id());
+        let previous = request.prev_log_id;
+        let last = request.last_log_id();
         let convert = |reply: AppendReply| reply.result(previous, last);
         let request = VoterRequest::AppendEntries { request: request.into() };
         let began = Instant::now();
@@ -150,7 +151,7 @@ impl RemoteVoter {
     async fn send_snapshot(
         &self,
         vote: Vote,
-        snapshot: Snapshot,
+        snapshot: RaftSnapshot,
     ) -> Result<SnapshotResponse<Types>, PeerError> {
         for piece in pieces(vote, fastrand::u64(..), snapshot) {
             let request = VoterRequest::SendSnapshot { piece };
@@ -205,7 +206,7 @@ impl RaftNetworkV2<Types> for RemoteVoter {
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        snapshot: Snapshot,
+        snapshot: RaftSnapshot,
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {

@@ -4,7 +4,7 @@
 use bytes::{Bytes, BytesMut};
 
 use super::messages::{SnapshotEnd, SnapshotPiece};
-use super::types::{Snapshot, Vote};
+use super::types::{RaftSnapshot, Vote};
 use crate::log::appended_file::position;
 use crate::metadata::entry_id::Term;
 
@@ -18,7 +18,7 @@ pub(super) const SNAPSHOT_BYTES_MAX: usize = 1024 * 1024 * 1024;
 pub(super) fn pieces(
     vote: Vote,
     transfer: u64,
-    snapshot: Snapshot,
+    snapshot: RaftSnapshot,
 ) -> impl Iterator<Item = SnapshotPiece> {
     let term = Term::new(vote.leader_id.term);
     let leader = vote.leader_id.voted_for;

@@ -18,7 +18,7 @@ use thalweg_safeguards::MutexExt;
 
 use super::entries::metadata_entry;
 use super::types::{
-    Applied, LogId, RaftEntry, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Types,
+    Applied, LogId, RaftEntry, RaftSnapshot, SnapshotData, SnapshotMeta, StoredMembership, Types,
     log_id, membership, metadata_index,
 };
 use crate::log::file_log::FileMetadataLog;
@@ -38,7 +38,7 @@ pub struct CommittedEntries {
     /// controller, so that the copy may be ahead of what Raft knows as committed.
     seen: Arc<Mutex<(Arc<Image>, EntryId)>>,
     /// The newest snapshot. Raft asks for it before each attempt to reach a voter that is down.
-    snapshot: Arc<Mutex<Option<Snapshot>>>,
+    snapshot: Arc<Mutex<Option<RaftSnapshot>>>,
     writes: Arc<CopyWrites>,
 }
 
@@ -152,20 +152,20 @@ impl CommittedEntries {
     }
 
     /// Encodes the last state that Raft has seen.
-    async fn encode(&self) -> Snapshot {
+    async fn encode(&self) -> RaftSnapshot {
         let (image, last) = self.seen().await;
         let last_log_id = log_id(last);
         let last_membership = membership(image.voters());
         let id = format!("{}-{}-{:08x}", last.index, last.term, last.checksum);
         let bytes = run_blocking(move || encode_snapshot(&image, last)).await;
         let meta = SnapshotMeta { last_log_id, last_membership };
-        let snapshot = Snapshot { meta, snapshot: SnapshotData { id, bytes } };
+        let snapshot = RaftSnapshot { meta, snapshot: SnapshotData { id, bytes } };
         self.keep(snapshot.clone());
         snapshot
     }
 
     /// Keeps a snapshot, unless it is empty or a newer one was installed while it was encoded.
-    fn keep(&self, snapshot: Snapshot) {
+    fn keep(&self, snapshot: RaftSnapshot) {
         let mut kept = self.snapshot.locked();
         if snapshot.meta.last_log_id > kept.as_ref().and_then(|kept| kept.meta.last_log_id) {
             *kept = Some(snapshot);
@@ -176,7 +176,7 @@ impl CommittedEntries {
 impl RaftSnapshotBuilder<Types> for CommittedEntries {
     type SnapshotData = SnapshotData;
 
-    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+    async fn build_snapshot(&mut self) -> io::Result<RaftSnapshot> {
         Ok(self.encode().await)
     }
 }
@@ -226,12 +226,12 @@ impl RaftStateMachine<Types> for CommittedEntries {
             if copy.image().index() >= *last { Ok(()) } else { copy.install_snapshot(bytes) }
         };
         self.write((last, snapshot.bytes.clone()), install).await.map_err(io::Error::other)?;
-        self.keep(Snapshot { meta: meta.clone(), snapshot });
+        self.keep(RaftSnapshot { meta: meta.clone(), snapshot });
         self.see(last).await;
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<RaftSnapshot>> {
         if self.snapshot.locked().is_none() {
             self.encode().await;
         }

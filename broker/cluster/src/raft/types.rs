@@ -67,7 +67,7 @@ pub(super) type LogId = LogIdOf<Types>;
 pub(super) type RaftEntry = EntryOf<Types>;
 pub(super) type Vote = VoteOf<Types>;
 pub(super) type StoredMembership = StoredMembershipOf<Types>;
-pub(super) type Snapshot = SnapshotOf<Types, SnapshotData>;
+pub(super) type RaftSnapshot = SnapshotOf<Types, SnapshotData>;
 pub(super) type SnapshotMeta = SnapshotMetaOf<Types>;
 
 /// The vote of a voter that has reached `term` without voting in it. Each vote of `openraft` names

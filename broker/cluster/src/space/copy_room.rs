@@ -51,8 +51,8 @@ impl<'a> CopyRoom<'a> {
         Ok(())
     }
 
-    /// Admits a copy of the `newer` topic into each replica of the `deleted` topic, which then takes
-    /// its place within the limits.
+    /// Admits a copy of the `newer` topic into each replica of the `deleted` topic, which then
+    /// takes its place within the limits.
     pub(crate) fn admit_merge(mut self, deleted: &Topic, newer: &Topic) -> Result<(), String> {
         self.replaced = Some(newer.id);
         for (target, source) in deleted.partitions.iter().zip(newer.partitions.iter()) {

@@ -16,9 +16,8 @@ pub(super) fn remedy_for(image: &Image, stop: &SpaceStop, topic: &Topic) -> Stri
     let has_jobs = stop.topics.as_ref().is_some_and(|topics| topics.has_jobs);
     let name = &topic.name;
     let more_space = stop.remedy();
-    let alter = |setting: &str| {
-        format!("`thalweg topic alter {} --config {setting}`", shell_word(name.as_str()))
-    };
+    let word = shell_word(name.as_str());
+    let alter = |setting: &str| format!("`thalweg topic alter {word} --config {setting}`");
     if topic.is_tiered() {
         if config.remote_log_copy_disable {
             let command = alter("remote.log.copy.disable=false");

@@ -103,7 +103,7 @@ impl Directory {
         &self.dir
     }
 
-    /// An *unconfirmed* directory was empty at a start that lacked a disk. It may be the mount
+    /// An *unconfirmed directory* was empty at a start that lacked a disk. It may be the mount
     /// point of that disk, so only an operator's order gives it a replica.
     pub fn is_unconfirmed(&self) -> bool {
         self.is_unconfirmed.load(Ordering::Acquire)

@@ -26,7 +26,8 @@ async fn only_open_transactions_fill_a_partition() {
         let code = refused.produce(&refused.batch(0, "v")).await;
         assert_eq!(code, ErrorCode::NOT_ENOUGH_REPLICAS, "clients send the batch again");
     }
-    assert_eq!(log.text().matches("limits.producers_per_partition_max").count(), 1);
+    // One line is about the limit, and one about the client. Repetitions add none.
+    assert_eq!(log.text().matches("limits.producers_per_partition_max").count(), 2);
 }
 
 #[tokio::test]

@@ -175,7 +175,7 @@ impl<'a> Merge<'a> {
         let deadline = Instant::now() + END_WAIT;
         loop {
             let readers = TopicReader::find_all(&self.pair, hold).await?;
-            let mut running: Vec<_> = readers.iter().filter_map(TopicReader::obstacle).collect();
+            let mut running: Vec<_> = readers.iter().filter_map(TopicReader::blocker).collect();
             // Members have connections, too.
             if running.is_empty() {
                 let read = async |index| self.pair.log(self.pair.newer, index).readers().await;

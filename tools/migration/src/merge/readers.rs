@@ -67,7 +67,7 @@ impl<'a> TopicReader<'a> {
     }
 
     /// The reason why its positions cannot be moved now. The workers of a queue keep no position.
-    pub(super) fn obstacle(&self) -> Option<Finding> {
+    pub(super) fn blocker(&self) -> Option<Finding> {
         if !self.state.is_queue && self.state.readers > 0 {
             let members = values::count(self.state.readers, "member");
             let activity = if self.has_members { members.as_str() } else { "recent commits" };

@@ -129,7 +129,8 @@ pub fn losses_by_defaults<'a>(
         topics.retain(|topic| !topic.internal);
         let mut losses = Vec::new();
         if let Some(any) = topics.first() {
-            let (set, resets) = (set.into_iter(), resets.into_iter());
+            let set = set.into_iter();
+            let resets = resets.into_iter();
             let new = new_values(admin, &any.name, set, resets, |it| it.broker_defaults).await;
             for topic in &topics {
                 let mut new = new.clone();

@@ -93,7 +93,8 @@ fn first_backup_lacks_no_group_unnoticed() {
         let line = format!("backup create {words} --without-users --topic orders --output json");
         secured.run_as("backup", &line)
     };
-    create("a").failed(1, &["all groups [uncounted-groups]", "user grant NAME --monitor"]);
+    let code = thalweg_verdicts::table::backup::UNCOUNTED_GROUPS.label();
+    create("a").failed(1, &[&format!("all groups{code}"), "user grant NAME --monitor"]);
     secured.run("user grant backup --monitor").good();
     secured.run("acl add other describe --group payroll --deny").good();
     assert_eq!(create("a").good().json()["groups"], 1);

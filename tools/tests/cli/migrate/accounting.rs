@@ -88,7 +88,8 @@ fn idle_group_that_is_ahead_prevents_the_promotion() {
         reset(&pair.target, "billing", topic, 3);
     }
     pair.migrate("verify").good();
-    pair.migrate("promote orders --yes").failed(1, &["[idle-group-ahead]", "delete-offsets"]);
+    let code = thalweg_verdicts::table::promote::IDLE_GROUP_AHEAD.label();
+    pair.migrate("promote orders --yes").failed(1, &[&code, "delete-offsets"]);
     run(&pair.target, "group delete-offsets billing --topic orders --yes").good();
     pair.migrate("promote orders --yes").good();
     assert_eq!(run(&pair.target, "consume orders --group billing").good().stdout, "1\n2\n");

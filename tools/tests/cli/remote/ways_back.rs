@@ -590,7 +590,8 @@ fn store_continues_restored_transactions_only_with_consent() {
     await_saved(4);
     site.restore("next", &[]);
     let next = site.broker("next", &[]);
-    let refusal = ["events:0", "[partial-transactions]", "--without-tiering"];
+    let code = thalweg_verdicts::table::attach::PARTIAL_TRANSACTIONS.label();
+    let refusal = ["events:0", &code, "--without-tiering"];
     run(&next, "remote attach --yes").failed(1, &refusal);
     OpenProduce::start(&original, "shop", "c").finish().good();
     await_saved(6);

@@ -109,7 +109,8 @@ fn id(term: u64, index: u64) -> LogId {
 
 #[test]
 fn replies_to_entries_refer_to_their_request() {
-    let (previous, last) = (Some(id(3, 6)), Some(id(5, 9)));
+    let previous = Some(id(3, 6));
+    let last = Some(id(5, 9));
     let result = |reply: &AppendReply| {
         decode::<AppendReply>(encode(reply), "reply").unwrap().result(previous, last)
     };

@@ -97,7 +97,10 @@ fn each_counterpart_gets_the_value() {
         assert!(expected.topic_defaults.iter().all(|(key, it)| found.topic_defaults[key] == *it));
         found.topic_defaults = expected.topic_defaults.clone();
         found.warnings.clone_from(&expected.warnings);
-        assert_eq!(found, BrokerConfig { has_kafka_settings: true, ..expected }, "{kafkas}");
+        // Kafka's files have no units, so their numbers are never refused.
+        let expected =
+            BrokerConfig { has_kafka_settings: true, default_in_seconds: None, ..expected };
+        assert_eq!(found, expected, "{kafkas}");
         checked += 1;
     }
     assert!(checked > 50, "{checked}");

@@ -203,7 +203,8 @@ pub(crate) fn heavy_storage_tests(lock_file: &str) -> Vec<String> {
         for used in dependencies.remove(package).unwrap_or_default() {
             if ["rustls", "tokio"].contains(&used) {
                 complaints.push(format!("the tests of storage build {used}, through {package}"));
-            } else {
+            } else if used != "js-sys" {
+                // The lock file also lists that package, which only WebAssembly needs.
                 next.push(used);
             }
         }

@@ -66,6 +66,7 @@ const RELEASED_WORDS: &[(&str, &[&str])] = &[
             "tools/src/top/tests.rs",
             "tools/tests/cli/command_line/moves.rs",
             "tools/web/src/pages/moves.rs",
+            "tools/tests/prometheus/rules.rs",
         ],
     ),
     // A log directory that is full or hangs, or whose broker is in quarantine.

@@ -11,7 +11,7 @@ use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMach
 use openraft::{EntryPayload, LogIdOptionExt, LogState, RaftLogReader, RaftSnapshotBuilder};
 
 use crate::raft::types::{
-    LogId, RaftEntry, Snapshot, SnapshotMeta, StoredMembership, Vote, metadata_index,
+    LogId, RaftEntry, RaftSnapshot, SnapshotMeta, StoredMembership, Vote, metadata_index,
 };
 use crate::raft::{Applied, ProposedChange, SnapshotData, Types};
 
@@ -98,7 +98,7 @@ struct Collected {
     last: Option<LogId>,
     voters: StoredMembership,
     changes: Vec<u8>,
-    snapshot: Option<Snapshot>,
+    snapshot: Option<RaftSnapshot>,
 }
 
 impl MemoryMachine {
@@ -122,13 +122,13 @@ pub(super) fn change(number: u32) -> ProposedChange {
 impl RaftSnapshotBuilder<Types> for MemoryMachine {
     type SnapshotData = SnapshotData;
 
-    async fn build_snapshot(&mut self) -> Result<Snapshot> {
+    async fn build_snapshot(&mut self) -> Result<RaftSnapshot> {
         let mut collected = self.collected();
         let meta =
             SnapshotMeta { last_log_id: collected.last, last_membership: collected.voters.clone() };
         let data =
             SnapshotData { id: "snapshot".to_owned(), bytes: collected.changes.clone().into() };
-        let snapshot = Snapshot { meta, snapshot: data };
+        let snapshot = RaftSnapshot { meta, snapshot: data };
         collected.snapshot = Some(snapshot.clone());
         Ok(snapshot)
     }
@@ -179,12 +179,12 @@ impl RaftStateMachine<Types> for MemoryMachine {
             last: meta.last_log_id,
             voters: meta.last_membership.clone(),
             changes: snapshot.bytes.to_vec(),
-            snapshot: Some(Snapshot { meta: meta.clone(), snapshot }),
+            snapshot: Some(RaftSnapshot { meta: meta.clone(), snapshot }),
         };
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>> {
+    async fn get_current_snapshot(&mut self) -> Result<Option<RaftSnapshot>> {
         Ok(self.collected().snapshot.clone())
     }
 }
