@@ -115,13 +115,27 @@ fn describe(
     let Some(group) = groups.table.get(name) else { return GroupInMerge::default() };
     let mut pending = groups.pending_offsets.partitions(name);
     let members = if reads(context, group, merge.newer) { group.count() } else { 0 };
+    let mut newer = positions_in(group, merge.newer);
+    for position in newer.iter_mut().filter(|it| may_be_stale(group, merge, it.partition)) {
+        position.offset = position.offset.min(Offset::ZERO);
+    }
     GroupInMerge {
         is_queue: group.is_queue(),
         readers: members.max(has_recent_commit(context, group, merge.newer).into()),
         has_pending_offsets: pending.any(|it| [merge.topic, merge.newer].contains(&it.topic)),
         older: positions_in(group, merge.topic),
-        newer: positions_in(group, merge.newer),
+        newer,
     }
+}
+
+/// Whether the commit in the newer topic may be the position in the deleted topic. A consumer that
+/// stops commits that position once more, by name, and only a leader epoch would tell them apart.
+fn may_be_stale(group: &Group, merge: &MergeGroup, partition: PartitionIndex) -> bool {
+    let committed = |topic| group.offsets.get(&TopicPartition::new(topic, partition));
+    let Some((older, newer)) = committed(merge.topic).zip(committed(merge.newer)) else {
+        return false;
+    };
+    !group.is_queue() && newer.offset == older.offset && newer.leader_epoch < LeaderEpoch::FIRST
 }
 
 /// The positions of a group in one topic, in the order of the partitions.

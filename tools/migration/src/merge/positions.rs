@@ -39,10 +39,8 @@ impl BothLogs {
         } else {
             older.min(self.older.own_end)
         };
-        // A consumer that stops may commit its position in the deleted topic once more, by name.
-        let may_be_stale = newer == older && newer > Offset::ZERO;
         match self.newer_position(newer) {
-            Some(newer) if self.has_finished_older(older) && !may_be_stale => {
+            Some(newer) if self.has_finished_older(older) => {
                 MergedOffset { offset: self.older.own_end.plus(newer.get()), repeated: 0 }
             }
             Some(newer) => {
@@ -95,14 +93,6 @@ mod tests {
         ] {
             assert_eq!(merged(older, newer), expected, "{older} and {newer}");
         }
-    }
-
-    #[test]
-    fn same_offset_in_both_topics_skips_no_newer_record() {
-        let BothLogs { older, newer } = logs();
-        let logs = BothLogs { older, newer: MergeLog { log_end: Offset::new(50), ..newer } };
-        let merged = logs.merged_offset(Offset::new(20), Offset::new(20));
-        assert_eq!(merged, MergedOffset { offset: Offset::new(20), repeated: 18 });
     }
 
     #[test]

@@ -147,6 +147,29 @@ async fn running_consumers_refuse_the_merge_until_they_stop() {
     assert_eq!(run(&broker, "consume orders --group billing --count 2").good().stdout, "2\n3\n");
 }
 
+#[tokio::test]
+#[ignore = "slow: takes seconds"]
+async fn last_commit_of_a_stopping_consumer_skips_no_newer_record() {
+    let (_folder, broker) = with_topic("");
+    produce(&broker, "1\n2\n");
+    run(&broker, "consume orders --group billing --from beginning --count 2").good();
+    replace_topic(&broker);
+    produce(&broker, "3\n4\n5\n");
+    let partition = CommitPartition { committed_offset: Offset::new(2), ..Default::default() };
+    let name = "orders".to_owned();
+    let topics = vec![CommitTopic { name, partitions: vec![partition], ..Default::default() }];
+    let group_id = "billing".to_owned();
+    let commit = OffsetCommitRequest { group_id, topics, ..Default::default() };
+    let response = Connection::connect(&broker.address).await.kafka(8, &commit).await;
+    assert_eq!(response.topics[0].partitions[0].error_code, ErrorCode::NONE);
+    until_async("the commit is old", async || {
+        let merged = run(&broker, MERGE);
+        (merged.code == 0).then_some(()).ok_or(merged.stderr)
+    })
+    .await;
+    assert_eq!(run(&broker, "consume orders --group billing").good().stdout, "3\n4\n5\n");
+}
+
 async fn leader_epoch(broker: &Broker) -> LeaderEpoch {
     let topic = MetadataTopic { name: Some("orders".to_owned()), ..Default::default() };
     let request = MetadataRequest { topics: Some(vec![topic]), ..Default::default() };
