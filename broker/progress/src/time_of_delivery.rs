@@ -3,6 +3,8 @@
 //! Producers write that moment as their language prints it: in another unit, with a fraction or an
 //! exponent, as a date, as a JSON string, or as the eight bytes of Java's `long`.
 
+mod dates;
+
 use thalweg_protocol::TimestampMs;
 use thalweg_units::timestamp;
 
@@ -47,7 +49,7 @@ fn of_text(text: &str) -> TimeOfDelivery {
     if matches!(text, "" | "0" | "-1") {
         return TimeOfDelivery::None;
     }
-    let moment = of_number(text.trim_start_matches(['@', '+'])).or_else(|| timestamp::parse(text));
+    let moment = of_number(text.trim_start_matches(['@', '+'])).or_else(|| dates::parse(text));
     moment.map_or(TimeOfDelivery::Unreadable, TimeOfDelivery::At)
 }
 

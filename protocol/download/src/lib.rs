@@ -11,6 +11,7 @@ use std::{fmt, io};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
+use hyper::http::request::Builder;
 use hyper::http::uri::Authority;
 use hyper::{Method, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
@@ -18,6 +19,9 @@ use thalweg_tls::{HandshakeError, Stream, Trust, client_config, server_name};
 use tokio::net::TcpStream;
 
 const BODY_BYTES_MAX: usize = 1024 * 1024;
+
+/// Boxed, so that the HTTP client is compiled here, and not in every package that awaits it.
+type Boxed<'a, T> = Pin<Box<dyn Future<Output = Result<T, DownloadError>> + Send + 'a>>;
 
 /// A URL that begins with `http://` or `https://` and has a host.
 #[derive(Clone, Debug)]
@@ -113,28 +117,24 @@ impl Request<'_> {
         self.send(request, &expected, BODY_BYTES_MAX).await
     }
 
-    /// Boxed, so that the HTTP client is compiled here, and not in every package that awaits it.
     fn send<'a>(
         &'a self,
         request: hyper::Request<Full<Bytes>>,
         expected: &'a [StatusCode],
         bytes_max: usize,
-    ) -> Pin<Box<dyn Future<Output = Result<Bytes, DownloadError>> + Send + 'a>> {
-        Box::pin(async move { exchange(self.connect().await?, request, expected, bytes_max).await })
+    ) -> Boxed<'a, Bytes> {
+        Box::pin(async move {
+            let stream = self.connect().await?;
+            let is_expected = |status| expected.contains(&status);
+            let (_status, body) = exchange(stream, request, &is_expected, bytes_max).await?;
+            Ok(body)
+        })
     }
 
-    fn head(&self, method: Method) -> hyper::http::request::Builder {
+    fn head(&self, method: Method) -> Builder {
         let Url { uri, authority } = self.url;
-        let head = hyper::Request::builder()
-            .method(method)
-            .uri(uri.path_and_query().map_or("/", |path| path.as_str()))
-            .header(HOST, authority.as_str())
-            .header(ACCEPT, self.accept)
-            .header(USER_AGENT, concat!("thalweg/", env!("CARGO_PKG_VERSION")));
-        match self.authorization {
-            Some(authorization) => head.header(AUTHORIZATION, authorization),
-            None => head,
-        }
+        let path = uri.path_and_query().map_or("/", |path| path.as_str());
+        head(method, authority.as_str(), path, self.authorization).header(ACCEPT, self.accept)
     }
 
     async fn connect(&self) -> Result<Stream, DownloadError> {
@@ -152,21 +152,48 @@ impl Request<'_> {
     }
 }
 
+/// Gets a path from a host over a connection that is open, and returns any status with its body.
+pub fn get_over(
+    stream: Stream,
+    host: &str,
+    path: &str,
+    authorization: Option<&str>,
+    bytes_max: usize,
+) -> Boxed<'static, (StatusCode, Bytes)> {
+    let request = head(Method::GET, host, path, authorization).body(Full::default());
+    Box::pin(async move {
+        exchange(stream, request.map_err(DownloadError::exchange)?, &|_| true, bytes_max).await
+    })
+}
+
+fn head(method: Method, host: &str, path: &str, authorization: Option<&str>) -> Builder {
+    let head = hyper::Request::builder()
+        .method(method)
+        .uri(path)
+        .header(HOST, host)
+        .header(USER_AGENT, concat!("thalweg/", env!("CARGO_PKG_VERSION")));
+    match authorization {
+        Some(authorization) => head.header(AUTHORIZATION, authorization),
+        None => head,
+    }
+}
+
 async fn exchange(
     stream: Stream,
     request: hyper::Request<Full<Bytes>>,
-    expected: &[StatusCode],
+    is_expected: &(dyn Fn(StatusCode) -> bool + Sync),
     bytes_max: usize,
-) -> Result<Bytes, DownloadError> {
+) -> Result<(StatusCode, Bytes), DownloadError> {
     let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
     let (mut sender, connection) = handshake.map_err(DownloadError::exchange)?;
     let response = async move {
         let response = sender.send_request(request).await.map_err(DownloadError::exchange)?;
-        if !expected.contains(&response.status()) {
-            return Err(DownloadError::Status(response.status()));
+        let status = response.status();
+        if !is_expected(status) {
+            return Err(DownloadError::Status(status));
         }
         let body = Limited::new(response.into_body(), bytes_max).collect().await;
-        Ok(body.map_err(DownloadError::Exchange)?.to_bytes())
+        Ok((status, body.map_err(DownloadError::Exchange)?.to_bytes()))
     };
     // The connection moves the bytes. The response reports its errors, and may still be unread when
     // it ends.

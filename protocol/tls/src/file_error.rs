@@ -109,7 +109,7 @@ impl Problem {
             Self::WrongPasswordWithSpace => {
                 "the password is wrong; it begins or ends with white space, which counts as part of it".into()
             }
-            Self::NotOneLine => "expected one line of text, in UTF-8 or UTF-16".into(),
+            Self::NotOneLine => "expected one line of text, in UTF-8, or in UTF-16 with a byte-order mark".into(),
             Self::UnsupportedKeyEncryption => format!(
                 "the cipher that protects its key is not supported; encrypt the key anew with \
                  `openssl pkey -provider default -provider legacy -in {source} -aes256 -out key.pem`"

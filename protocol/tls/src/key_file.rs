@@ -59,18 +59,11 @@ impl KeyFile {
         &self.content
     }
 
-    /// Decodes UTF-8 or UTF-16, which PowerShell writes. Invalid bytes become U+FFFD.
+    /// Decodes UTF-8, or the UTF-16 with a byte-order mark that PowerShell writes. Invalid bytes
+    /// become U+FFFD.
     pub fn text(&self) -> String {
-        let utf16 = |unit: fn([u8; 2]) -> u16| {
-            let units: Vec<_> = self.content.as_chunks().0.iter().copied().map(unit).collect();
-            String::from_utf16_lossy(&units)
-        };
-        let text = match self.content[..] {
-            [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => utf16(u16::from_le_bytes),
-            [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => utf16(u16::from_be_bytes),
-            _ => String::from_utf8_lossy(&self.content).into_owned(),
-        };
-        text.trim_start_matches('\u{feff}').to_owned()
+        let (text, ..) = encoding_rs::UTF_8.decode(&self.content);
+        text.into_owned()
     }
 }
 

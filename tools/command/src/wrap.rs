@@ -14,15 +14,9 @@ pub(crate) fn terminal_width(stream: &(impl AsFd + IsTerminal)) -> Option<usize>
     stream.is_terminal().then(|| known().filter(|width| *width > 0).unwrap_or(TERMINAL_WIDTH))
 }
 
-/// The width of a text on a terminal, without colour codes.
+/// The columns that a text takes on a terminal: two for a wide character, none for colour codes.
 pub fn width(text: &str) -> usize {
-    let mut in_code = false;
-    let is_shown = |char: char| {
-        let was_in_code = in_code;
-        in_code = char == '\x1b' || (in_code && char != 'm');
-        !in_code && !was_in_code
-    };
-    text.chars().map(is_shown).filter(|is_shown| *is_shown).count()
+    console::measure_text_width(text)
 }
 
 /// Wraps a cell of a table: after spaces and punctuation, and within words that are longer than a
@@ -37,13 +31,14 @@ pub(crate) fn cell(text: &str, width_max: usize) -> Vec<String> {
             left = width_max;
         }
         for char in word.chars() {
-            if left == 0 && char != ' ' {
+            let char_width = width(char.encode_utf8(&mut [0; 4]));
+            if char_width > left && left < width_max && char != ' ' {
                 lines.push(String::new());
                 left = width_max;
             }
-            if let Some(line) = lines.last_mut().filter(|_| left > 0) {
+            if let Some(line) = lines.last_mut() {
                 line.push(char);
-                left -= 1;
+                left = left.saturating_sub(char_width);
             }
         }
     }
@@ -134,6 +129,13 @@ mod tests {
         assert_eq!(cell("abcdefgh", 3), ["abc", "def", "gh"]);
         assert_eq!(cell("", 3), [""]);
         assert_eq!(cell("ab cd", 2), ["ab", "cd"]);
+    }
+
+    #[test]
+    fn wide_characters_take_two_columns() {
+        assert_eq!(width("\x1b[1m订单\x1b[0m 🌋"), 7);
+        assert_eq!(width("e\u{301}"), 1);
+        assert_eq!(cell("订单编号", 5), ["订单", "编号"]);
     }
 
     #[test]

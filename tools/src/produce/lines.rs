@@ -15,7 +15,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::publish::{
     Format, LineFormat, SAMPLE_LINES, TopicRules, check_lines, warning_about_lines,
 };
-use thalweg_operations::text::{STANDARD_INPUT, decoded, hint_of, name, with_hint};
+use thalweg_operations::text::{STANDARD_INPUT, decoded, hint_of, name};
 use tokio::sync::mpsc;
 
 use super::piece::{LineChunk, LinePosition, READ_BYTES};
@@ -30,10 +30,6 @@ const JSON_FACTOR: usize = 8;
 
 /// Maximum number of chunks that wait for the producer.
 const PIECES_MAX: usize = 8;
-
-/// The hint for files that are not text.
-pub(super) const EXACT_HINT: &str =
-    "`--format bytes` publishes the bytes between line ends as they are";
 
 /// State shared by the reading thread and its user.
 #[derive(Debug, Default)]
@@ -159,7 +155,7 @@ impl Reader {
             files.iter().zip(names).filter(|(file, _)| is_csv && rows::is_regular(file))
         {
             let checked =
-                self.source(file).and_then(|source| rows::check(file, source, &self.shape, rules));
+                self.text(file, name).and_then(|text| rows::check(file, text, &self.shape, rules));
             checked.map_err(|error| (name, error))?;
         }
         for (index, (file, name)) in files.iter().zip(names).enumerate() {
@@ -169,8 +165,14 @@ impl Reader {
         Ok(())
     }
 
-    fn source(&self, file: &File) -> io::Result<Box<dyn Read + Send>> {
-        Ok(Box::new(LineSource::new(file.try_clone()?, Arc::clone(&self.reading.is_stopped))))
+    /// The content of a file in UTF-8, or unchanged with `Format::Bytes`.
+    fn text(&self, file: &File, name: &str) -> io::Result<Box<dyn Read + Send>> {
+        let is_stopped = Arc::clone(&self.reading.is_stopped);
+        let source = Box::new(LineSource::new(file.try_clone()?, is_stopped));
+        if self.shape.format == Format::Bytes {
+            return Ok(source);
+        }
+        decoded(source, Path::new(name))
     }
 
     /// Returns false if the receiver is gone. The producer has failed then, and reports the reason.
@@ -182,7 +184,7 @@ impl Reader {
     }
 
     fn read_rows(&self, source: &File, file: usize, name: &str) -> io::Result<()> {
-        let mut table = rows::open(self.source(source)?, &self.shape)?;
+        let mut table = rows::open(self.text(source, name)?, &self.shape)?;
         // The next row of a pipe may take long.
         let bytes_min = if rows::is_regular(source) { READ_BYTES } else { 1 };
         loop {
@@ -199,15 +201,7 @@ impl Reader {
     }
 
     fn read_lines(&self, source: &File, file: usize, name: &str) -> io::Result<()> {
-        let source = self.source(source)?;
-        if self.shape.format == Format::Bytes {
-            return self.read(source, file, name);
-        }
-        let text = decoded(source).map_err(|error| match error.kind() {
-            io::ErrorKind::InvalidData => with_hint(error, EXACT_HINT),
-            _ => error,
-        })?;
-        self.read(text, file, name)
+        self.read(self.text(source, name)?, file, name)
     }
 
     /// Reads one file to its end.

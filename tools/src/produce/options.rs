@@ -41,8 +41,8 @@ pub(crate) struct ProduceArgs {
     #[arg(add = ArgValueCandidates::new(complete::topics))]
     topic: String,
 
-    /// A file with one record per line, plain, in UTF-16 or compressed with gzip; may be given
-    /// several times (default: standard input)
+    /// A file with one record per line, in UTF-8 or UTF-16, and compressed if it ends with .gz;
+    /// may be given several times (default: standard input)
     #[arg(short, long = "file", value_name = "FILE")]
     files: Vec<PathBuf>,
 

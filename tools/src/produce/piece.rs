@@ -40,11 +40,12 @@ impl LineChunk {
         (line..).map(move |line| LinePosition { file, line }).zip(lines)
     }
 
-    /// The lines that are not valid UTF-8 text.
-    pub(super) fn odd_lines(&self) -> impl Iterator<Item = (LinePosition, &[u8])> {
-        // Nearly always there are none.
-        let has_any = !self.is_exact && is_odd(&self.bytes);
-        let lines = has_any.then(|| self.lines()).into_iter().flatten();
-        lines.filter(|(_, line)| is_odd(line))
+    /// The first line that is not UTF-8 text, unless any bytes are allowed.
+    pub(super) fn first_line_without_text(&self) -> Option<(LinePosition, &[u8])> {
+        // One check of the whole chunk is faster, and nearly always enough.
+        if self.is_exact || !is_odd(&self.bytes) {
+            return None;
+        }
+        self.lines().find(|(_, line)| is_odd(line))
     }
 }

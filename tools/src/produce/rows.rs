@@ -4,7 +4,6 @@ use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
 use thalweg_operations::publish::{CsvTable, JsonRow, LineFormat, TopicRules};
-use thalweg_operations::text::decoded;
 
 use super::piece::{LineChunk, LinePosition, READ_BYTES};
 
@@ -15,20 +14,20 @@ pub(super) fn is_regular(file: &File) -> bool {
     file.metadata().is_ok_and(|it| it.is_file())
 }
 
-pub(super) fn open(source: Box<dyn Read + Send>, shape: &LineFormat) -> io::Result<CsvTable<Text>> {
-    shape.table(BufReader::with_capacity(READ_BYTES, decoded(source)?))
+pub(super) fn open(text: Box<dyn Read + Send>, shape: &LineFormat) -> io::Result<CsvTable<Text>> {
+    shape.table(BufReader::with_capacity(READ_BYTES, text))
 }
 
 /// Finds a row of a regular file that is malformed, or that the topic would refuse, before any row
-/// is sent. `source` reads that file, which is rewound afterwards.
+/// is sent. `text` reads that file, which is rewound afterwards.
 pub(super) fn check(
     mut file: &File,
-    source: Box<dyn Read + Send>,
+    text: Box<dyn Read + Send>,
     shape: &LineFormat,
     rules: TopicRules,
 ) -> io::Result<()> {
     let start = file.stream_position()?;
-    let mut table = open(source, shape)?;
+    let mut table = open(text, shape)?;
     while let Some(JsonRow { line, json }) = table.read()? {
         let locate = |problem: String| io::Error::other(format!("line {line}: {problem}"));
         if let Some(draft) = shape.draft(&json).map_err(locate)? {

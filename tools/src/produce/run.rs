@@ -17,11 +17,14 @@ use thalweg_operations::publish::{
 };
 use thalweg_operations::{text, values};
 
-use super::lines::{EXACT_HINT, InputChunks};
+use super::lines::InputChunks;
 use super::piece::{LineChunk, LinePosition};
 use super::progress::ProduceProgress;
 use super::sink::Sink;
 use super::summary::ProduceCounts;
+
+/// The hint for lines that are not text.
+const EXACT_HINT: &str = "`--format bytes` publishes the bytes between line ends as they are";
 
 const STOPPING: &str = "stopping once the lines that were read are delivered; another Ctrl-C or \
     SIGTERM ends the command at once, and may lose those lines";
@@ -133,25 +136,12 @@ impl<'a, S: Sink> Run<'a, S> {
         for warning in &piece.warnings {
             self.progress.note(warning);
         }
-        // An *odd* line is not valid UTF-8 text. JSON needs no check here, because such a line
-        // fails to parse below.
-        let odd_lines = (!self.shape.is_json()).then(|| piece.odd_lines());
-        for (position, line) in odd_lines.into_iter().flatten() {
-            // Text in another encoding is an error, while binary data gets only a warning. The
-            // first odd line decides, because some lines of binary data look like text.
-            if self.counts.odd == 0 {
-                let problem = text::problem(line);
-                if !text::is_binary(line) {
-                    let failure =
-                        Failure::failed(format!("the line is {problem}")).with_hint(EXACT_HINT);
-                    return Err(self.failed(position, failure));
-                }
-                let position = self.input.describe(position);
-                self.progress.note(&format!(
-                    "warning: {position} is {problem}; such lines are published as they are"
-                ));
-            }
-            self.counts.odd += 1;
+        // JSON needs no check here, because a line that is not text fails to parse below.
+        if !self.shape.is_json()
+            && let Some((position, line)) = piece.first_line_without_text()
+        {
+            let failure = Failure::failed(format!("the line is {}", text::problem(line)));
+            return Err(self.failed(position, failure.with_hint(EXACT_HINT)));
         }
         self.router.renew();
         for (position, line) in piece.lines() {

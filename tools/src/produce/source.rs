@@ -81,11 +81,12 @@ impl Read for LineSource {
 mod tests {
     use std::io::Write;
     use std::os::fd::OwnedFd;
+    use std::path::Path;
 
     use super::*;
     use thalweg_operations::text::decoded;
 
-    /// Regression: the bytes that were read to detect the encoding were lost in a stop.
+    /// Regression: the bytes that were read to find the byte-order mark were lost in a stop.
     #[test]
     fn stop_keeps_what_was_read_and_completes_the_line() {
         let cases = [
@@ -98,8 +99,8 @@ mod tests {
             let file = File::from(OwnedFd::from(reader.try_clone().unwrap()));
             let is_stopped = Arc::new(AtomicBool::new(false));
             writer.write_all(before.as_bytes()).unwrap();
-            let mut text =
-                decoded(Box::new(LineSource::new(file, Arc::clone(&is_stopped)))).unwrap();
+            let source = Box::new(LineSource::new(file, Arc::clone(&is_stopped)));
+            let mut text = decoded(source, Path::new("-")).unwrap();
             is_stopped.store(true, Ordering::Release);
             writer.write_all(after.as_bytes()).unwrap();
 

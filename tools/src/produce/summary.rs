@@ -18,8 +18,6 @@ pub(super) struct ProduceCounts {
     pub(super) bytes: u64,
     /// Records that the broker has acknowledged.
     pub(super) delivered: u64,
-    /// Lines that are no UTF-8 text.
-    pub(super) odd: u64,
 }
 
 pub(super) struct ProduceSummary<'a> {
@@ -34,7 +32,6 @@ impl ProduceSummary<'_> {
     pub(super) fn print_failed(&self, console: &Console) {
         let topic = self.topic;
         let ProduceCounts { sent, delivered, .. } = self.counts;
-        self.warn_of_lines(console);
         if sent == 0 {
             return console.note(&format!("nothing was sent to {topic}"));
         }
@@ -51,7 +48,6 @@ impl ProduceSummary<'_> {
         let topic = self.topic;
         let time = self.time;
         let ProduceCounts { bytes, delivered, .. } = self.counts;
-        self.warn_of_lines(console);
         let per_second = values::rate(delivered, time);
         if console.is_json() {
             console.json(&Published {
@@ -75,12 +71,5 @@ impl ProduceSummary<'_> {
             retries(self.stats.retries),
         ));
         Ok(())
-    }
-
-    fn warn_of_lines(&self, console: &Console) {
-        if self.counts.odd > 1 {
-            let lines = values::count(self.counts.odd, "line");
-            console.note(&format!("warning: {lines} are not UTF-8 text"));
-        }
     }
 }

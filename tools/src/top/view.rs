@@ -218,7 +218,7 @@ fn width_min(page: &Page, at: usize, column: Column) -> u16 {
         return NAME_WIDTH_MIN;
     }
     let cells = page.rows.iter().filter_map(|row| row.cells.get(at));
-    let length = |cell: &pages::Cell| values::printable(&cell.text).chars().count();
+    let length = |cell: &pages::Cell| Line::from(values::printable(&cell.text)).width();
     let longest = cells.map(length).fold(column.head.len(), usize::max);
     u16::try_from(longest).unwrap_or(u16::MAX).min(WHOLE_WIDTH_MAX)
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde::Serialize;
 use thalweg_protocol::TimestampMs;
-use time::{Duration, OffsetDateTime};
+use thalweg_units::timestamp;
 
 use crate::text::shortened;
 
@@ -140,18 +140,11 @@ impl AuditEntry {
 
     /// The line without its end. With `repeats`, it stands for so many events after the first.
     pub(super) fn line(&self, time: TimestampMs, repeats: Option<u64>) -> String {
-        let line = Line { time: utc(time), entry: self, repeats };
+        let line = Line { time: timestamp::print(time), entry: self, repeats };
         escape_for_terminals(
             &serde_json::to_string(&line).expect("texts and numbers are valid JSON"),
         )
     }
-}
-
-/// The time as in RFC 3339.
-fn utc(time: TimestampMs) -> String {
-    let time = OffsetDateTime::UNIX_EPOCH.saturating_add(Duration::milliseconds(time.get()));
-    let (hour, minute, second, ms) = time.to_hms_milli();
-    format!("{}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z", time.date())
 }
 
 /// JSON allows characters that end a line in some viewers, command a terminal, or reverse the text

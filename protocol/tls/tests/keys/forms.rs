@@ -112,7 +112,6 @@ fn text_as_editors_and_other_tools_leave_it() {
         ("BOM and CR LF", windows.clone().into_bytes()),
         ("UTF-16", utf16(&windows, u16::to_le_bytes)),
         ("UTF-16, big-endian", utf16(&windows, u16::to_be_bytes)),
-        ("UTF-16 without BOM", utf16(&clean, u16::to_le_bytes)),
         ("CR", clean.replace('\n', "\r").into_bytes()),
         ("indented", clean.replace('\n', " \n\t  ").into_bytes()),
         ("one line", clean.replace('\n', " ").into_bytes()),
@@ -136,6 +135,7 @@ fn password_files() {
         assert_eq!(password(content.as_bytes()).unwrap(), " sé cret ");
     }
     assert_eq!(password(&utf16(marked, u16::to_le_bytes)).unwrap(), " sé cret ");
+    assert_eq!(password(&utf16("secret", u16::to_le_bytes)), Err(Problem::NotOneLine));
     assert_eq!(password(b"\n").unwrap(), "");
     assert_eq!(password(b"user\nsecret\n"), Err(Problem::NotOneLine));
     assert_eq!(password(b"s\xe9cret"), Err(Problem::NotOneLine));

@@ -42,7 +42,7 @@ fn read_with(path: &Path, to_utf8: impl Fn(Vec<u8>) -> Vec<u8>) -> Result<String
             Box::new(std::fs::File::open(path)?)
         };
         let mut text = Vec::new();
-        decoded(bytes)?.read_to_end(&mut text)?;
+        decoded(bytes, path)?.read_to_end(&mut text)?;
         let text = to_utf8(text);
         if is_odd(&text) {
             return Err(not_text(&text));

@@ -12,10 +12,9 @@ mod lines;
 mod rows;
 mod separator;
 mod time;
-mod utf16;
 
 pub use decode::{decoded, decoded_bytes};
-pub use encoding::{is_binary, is_odd, problem};
+pub use encoding::{is_odd, problem};
 pub use file::{STANDARD_INPUT, name, read_file, read_properties};
 pub use hinted_error::{hint_of, with_hint};
 pub use lines::{cleaned, lines};

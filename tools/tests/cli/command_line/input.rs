@@ -41,12 +41,11 @@ fn files_of_other_systems_give_the_same_records() {
     let expected = "größe {\"id\":\"größe\"}\nb {\"id\":\"b\"}\n";
     assert_eq!(consumed(&broker, "events", "%k %v"), expected.repeat(saved.len()));
 
-    std::fs::write(&file, b"PK\x03\x04rest").unwrap();
+    std::fs::write(&file, b"PK\x03\x04\x14\0\x06\0rest").unwrap();
     broker.run(&["produce", "events", "--file", path]).failed(1, &["events.txt", "spreadsheet"]);
 }
 
-/// Text in other encodings and files such as images are refused. Lines of binary data are
-/// published, with a warning.
+/// Text in other encodings and binary data are refused, from a file and from a pipe.
 #[test]
 fn text_in_other_encodings_is_never_stored_silently() {
     let (folder, broker) = broker();
@@ -58,20 +57,19 @@ fn text_in_other_encodings_is_never_stored_silently() {
         broker.run(&[&file, args].concat())
     };
     let russian: Vec<u8> = "Привет, мир\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
-    produce(&russian, &[]).failed(1, &["events.txt", "iconv -f UTF-16LE", "--format bytes"]);
-    produce(b"\x89PNG\r\n\x1A\n\0\0", &[]).failed(1, &["events.txt", "image"]);
+    produce(&russian, &[]).failed(1, &["events.txt", "UTF-16 without", "--format bytes"]);
+    produce(b"\x89PNG\r\n\x1A\n\0\0", &[]).failed(1, &["events.txt", "not UTF-8 text"]);
     let expected = ["line 2", "iconv -f WINDOWS-1252", "--format bytes"];
     produce(b"ok\ngr\xF6\xDFe\n\xFCber\n", &[]).failed(1, &expected);
     produce(b"gr\xFCn\n", &["--format", "key"]).failed(1, &["line 1"]);
-    let ran = produce(b"ok\n\x01\xF6\xDFe\n\xFCber\n", &[]).good();
-    for text in ["line 2 is binary data", "2 lines are not UTF-8 text"] {
-        assert!(ran.stderr.contains(text), "{text:?} is missing: {ran:?}");
-    }
+    produce(b"ok\n\x01\xF6\xDFe\n", &[]).failed(1, &["line 2", "binary data"]);
+    produce(b"\xFF\xFEa\0\n\0\0\xDC\n\0", &[]).failed(1, &["events.txt", "not valid UTF-16"]);
+    broker.run_with(&["produce", "events"], b"\x1F\x8B\x08\0rest\n").failed(1, &["gzip -d"]);
     let exact = produce(b"\xFF\xFEa\r\n\0", &["--format", "bytes"]).good();
     assert!(!exact.stderr.contains("warning"), "{exact:?}");
     let stored = broker.run(&["consume", "events", "--format", "json", "--encoding", "base64"]);
     let values: Vec<_> = stored.good().json_lines().iter().map(|it| it["value"].clone()).collect();
-    assert_eq!(values, ["b2s=", "AfbfZQ==", "/GJlcg==", "//5hDQ==", "AA=="]);
+    assert_eq!(values, ["//5hDQ==", "AA=="]);
     let refused = produce(b"{\"id\":\"gr\xF6\xDFe\"}\n", &["--key-field", "id"]);
     assert!(!refused.failed(1, &["line 1: ", "WINDOWS-1252"]).stderr.contains("warning"));
     // Files that must be text name the line.

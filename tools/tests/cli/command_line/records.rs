@@ -123,7 +123,7 @@ fn patterns_print_fields() {
 fn binary_values_are_preserved() {
     let (_folder, broker) = broker();
     create(&broker, "1");
-    produce(&broker, &[], b"\xff\x00\xfe\n").good();
+    produce(&broker, &["--format", "bytes"], b"\xff\x00\xfe\n").good();
     let base64 = consume(&broker, &["--encoding", "base64"]).good();
     assert_eq!(base64.stdout, "/wD+\n");
     let shown = consume(&broker, &["--format", "json"]).good().json_lines();

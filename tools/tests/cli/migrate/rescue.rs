@@ -128,7 +128,8 @@ fn rescue_compares_key_encodings_across_partitions() {
     let pair = Pair::start();
     run(&pair.source, "topic create orders -p 2 -c cleanup.policy=compact").good();
     fail_over(&pair);
-    let keyed = |partition: u8| format!("orders --key-separator : --partition {partition}");
+    let keyed =
+        |partition: u8| format!("orders --format bytes --key-separator : --partition {partition}");
     produce(&pair.source, &keyed(0), "\0\0\0\0\x01a:old\n").good();
     produce(&pair.target, &keyed(1), "\0\0\0\0\x01b:new\n").good();
     assert!(!pair.migrate("rescue orders --dry-run").good().stderr.contains("encodings"));
@@ -140,7 +141,8 @@ fn rescue_compares_key_encodings_across_partitions() {
 fn rescue_names_retention_partitions_and_transactions() {
     let pair = with_orders();
     fail_over(&pair);
-    produce(&pair.source, "orders --key a --transaction shop", "\0\0\0\0\x07late\n").good();
+    produce(&pair.source, "orders --format bytes --key a --transaction shop", "\0\0\0\0\x07late\n")
+        .good();
     run(&pair.target, "topic alter orders -c retention.bytes=1 --yes").good();
     run(&pair.target, "topic alter orders --partitions 2 --yes").good();
     until_blocking("the transaction is named", || {
@@ -271,7 +273,8 @@ fn rescue_refuses_an_encoding_that_follows_its_comparison() {
     let pair = Pair::start();
     run(&pair.source, "topic create orders -p 2 -c cleanup.policy=compact").good();
     fail_over(&pair);
-    let keyed = |partition: u8| format!("orders --key-separator : --partition {partition}");
+    let keyed =
+        |partition: u8| format!("orders --format bytes --key-separator : --partition {partition}");
     produce(&pair.source, &keyed(0), "\0\0\0\0\x01a:old\n").good();
     let text = overtaken_rescue(&pair, &keyed(1), "\0\0\0\0\x02a:new\n");
     assert!(text.contains("its keys have got several encodings"), "{text}");

@@ -9,7 +9,7 @@ use super::{Pair, json, produce, reset, run};
 
 const RESCUE: &str = "rescue orders --yes";
 const RESCUE_SCHEMAS: &str = "rescue _schemas --yes";
-const KEYED: &str = "orders --key-separator :";
+const KEYED: &str = "orders --format bytes --key-separator :";
 
 /// Both clusters have the compacted topic `orders`, and `lib@1` with the id 1.
 fn failed_over() -> Pair {

@@ -29,7 +29,8 @@ fn started(options: &str, lines: &str) -> (TempDir, Broker) {
     let (folder, broker) = broker();
     run(&broker, "topic create jobs --partitions 1").good();
     run(&broker, &format!("queue create mail --topic jobs {options}")).good();
-    broker.run_with(&["produce", "jobs", "--key-separator", ":"], lines.as_bytes()).good();
+    let produce = ["produce", "jobs", "--format", "bytes", "--key-separator", ":"];
+    broker.run_with(&produce, lines.as_bytes()).good();
     (folder, broker)
 }
 

@@ -69,7 +69,7 @@ fn url_without_the_registrys_path_names_that_path() {
         client.get("/registry/subjects").good();
     }
     broker.run(&["topic", "create", "orders"]).good();
-    broker.run_with(&["produce", "orders"], b"\0\0\0\0\x07\x02a").good();
+    broker.run_with(&["produce", "orders", "--format", "bytes"], b"\0\0\0\0\x07\x02a").good();
     let url = format!("http://{}", broker.http);
     let read = broker.run(&["consume", "orders", "--schema-registry", &url]);
     assert!(read.stderr.contains("must end with /registry"), "{}", read.stderr);

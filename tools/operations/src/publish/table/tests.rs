@@ -90,7 +90,7 @@ fn malformed_row_is_named() {
         (b"a,b\n1,\"x\"\"", "line 2: column 2 begins with a quotation mark"),
         (b"a,b\n1,\"", "line 2: column 2 begins with a quotation mark"),
         (b"a,b\n\"x\"y,2\n", "line 2: column 1 begins with a quotation mark"),
-        (b"a,b\n1,gr\xF6\xDFe\n", "line 2: column 2 is not UTF-8 text but probably Windows-1252"),
+        (b"a,b\n1,gr\xF6\xDFe\n", "line 2: column 2 is not UTF-8 text: save the file as UTF-8"),
         (b"a,a\n1,2\n", "line 1: the heading has two columns named \"a\""),
         (b"Report,\n,\na,b\n1,2\n", "line 3: the row has a cell in column 2"),
         (b"Report\na;b\n1;2\n", "line 2: the row seems to have several cells"),

@@ -8,4 +8,4 @@ mod server;
 pub use client::{Http, HttpReply, ServerSentEvent, Streaming};
 pub use message::{Request, Response};
 pub use server::{Listener, Server};
-pub use thalweg_launcher::http::{get, get_over};
+pub use thalweg_launcher::http::get;

@@ -34,7 +34,7 @@ const ORDER: &[(&str, &str)] = &[
         "broker/partition",
         "protocol safeguards units storage config progress problems runtime metrics",
     ),
-    ("broker/auth", "protocol sasl tls download safeguards config runtime metrics cluster"),
+    ("broker/auth", "protocol sasl tls download safeguards units config runtime metrics cluster"),
     (
         "broker/service",
         "protocol sasl schema-formats verdicts safeguards units storage config problems progress \
@@ -45,7 +45,7 @@ const ORDER: &[(&str, &str)] = &[
         "protocol sasl tls safeguards units storage config problems runtime metrics tiering \
          groups queues cluster partition auth service",
     ),
-    ("tools/launcher", "protocol tls"),
+    ("tools/launcher", "protocol tls download"),
     ("tools/support/scenarios", "safeguards"),
     ("tools/support/harness", "protocol tls storage launcher scenarios"),
     (

@@ -129,7 +129,7 @@ fn bad_bodies_name_their_cause_and_store_nothing() {
         ("", JSON, b"{\"a\":", 400, "the body: not valid JSON: EOF while parsing"),
         ("", JSON, b"", 400, "the body: not valid JSON"),
         ("", JSON, b"{}\n{}\n", 400, "trailing characters at line 2"),
-        ("", JSON, b"\"gr\xF6\xDFe\"", 400, "Windows-1252"),
+        ("", JSON, b"\"gr\xF6\xDFe\"", 400, "WINDOWS-1252"),
         ("", LINES, b"{}\n{}\n{oops}\n{}\n", 400, "line 3: not valid JSON"),
         ("", LINES, b"[\n{},\n{}\n]\n", 400, "jq -c"),
         ("", LINES, b"{},\n{}\n", 400, "without a comma"),
