@@ -469,7 +469,7 @@ groups:
           description: 'Dead jobs in the last hour: {{ $value }}. Their dead letters give the reasons.'
 
       - alert: ThalwegQueueLostRecords
-        # The gauge is read as in ThalwegQueueJobsDie. The counter names no queue, but earlier releases have it too.
+        # The gauge is read as in ThalwegQueueJobsDie. The counter names no queue, and is used if no gauge shows a loss.
         expr: '(max by (job, group) (thalweg_queue_lost_jobs) > 0 unless on (job, group) last_over_time(thalweg_queue_lost_jobs[1d] offset 1h)) or (max by (job, group) (thalweg_queue_lost_jobs) - min_over_time((max by (job, group) (thalweg_queue_lost_jobs unless on (job, instance, group) (thalweg_group_lag_unknown_partitions > 0)))[1h:1m]) > 0) or (increase(thalweg_queue_lost_records_total[1h]) > 0 unless on (job) (thalweg_queue_lost_jobs > 0))'
         for: 1m
         labels:

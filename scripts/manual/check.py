@@ -4,19 +4,9 @@ import re
 import sys
 from collections.abc import Iterator
 
-from markdown_pages import SUMMARY, Files, anchors, is_signpost, links, pages, read_files
+from markdown_pages import SUMMARY, Files, anchors, links, pages, read_files
 
 README_WORDS_MAX = 900
-
-# Messages and sample files of released versions name these paths. If such a page moves, a page
-# with the heading "Moved" stays behind.
-RELEASED = [
-    "docs/mirror-maker.md",
-    "docs/operating.md",
-    "docs/operating/alerts.md",
-    "docs/operating/containers.md",
-    "docs/operating/kubernetes.md",
-]
 
 # These files name pages that are invented, or that belong to earlier releases.
 NOT_SEARCHED = (
@@ -57,16 +47,10 @@ def broken_names(files: Files) -> Iterator[str]:
                 yield f"{path}:{line_at(text, match.start())}: {reason}"
 
 
-def lost_released_pages(files: Files) -> Iterator[str]:
-    for page in RELEASED:
-        if page not in files:
-            yield f"{page}: a release names this path; leave a page '# Moved' with a link there"
-
-
 def unlisted_pages(files: Files) -> Iterator[str]:
     listed = [SUMMARY, *(link.path for link in links(SUMMARY, files[SUMMARY]))]
-    for page, text in pages(files).items():
-        if page.startswith("docs/") and not is_signpost(text) and listed.count(page) != 1:
+    for page in pages(files):
+        if page.startswith("docs/") and listed.count(page) != 1:
             yield f"{page}: list it exactly once in {SUMMARY}"
 
 
@@ -87,7 +71,6 @@ def long_readme(files: Files) -> Iterator[str]:
 RULES = [
     broken_links,
     broken_names,
-    lost_released_pages,
     unlisted_pages,
     untested_tours,
     long_readme,

@@ -2,12 +2,11 @@
 
 import unittest
 
-from check import RELEASED, complaints
+from check import complaints
 from markdown_pages import SUMMARY
 from words import handwritten
 
 SOUND = {
-    **dict.fromkeys(RELEASED, "# Moved\n"),
     SUMMARY: "- [A](a.md)",
     "docs/a.md": "# A\n## The `x.y` key\n## A\n```sh\n# comment\n[b](b.md)\n```\n[up](../config)",
     "README.md": "[a](docs/a.md#the-xy-key) [a](docs/a.md#a-1) `[b](b)` [c](https://c/docs/c.md)",
@@ -36,10 +35,6 @@ class Manual(unittest.TestCase):
             with self.subTest(expected):
                 [complaint] = complaints({**SOUND, path: text})
                 self.assertIn(expected, complaint)
-
-    def test_released_path_must_stay(self) -> None:
-        files = {path: text for path, text in SOUND.items() if path != RELEASED[0]}
-        self.assertIn("a release names", complaints(files)[0])
 
     def test_generated_words_do_not_count(self) -> None:
         region = "<!-- generated: a -->\nb c\n<!-- /generated -->"

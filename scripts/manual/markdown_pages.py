@@ -41,11 +41,6 @@ def pages(files: Files) -> Files:
     return {path: text for path, text in files.items() if path.endswith(".md")}
 
 
-def is_signpost(text: str) -> bool:
-    """Whether the page only leads from an old path to the new path."""
-    return text.startswith("# Moved\n")
-
-
 def blank(pattern: re.Pattern[str], text: str) -> str:
     """Replaces the matches by spaces, so that all positions stay."""
     return pattern.sub(lambda match: " " * len(match[0]), text)

@@ -34,7 +34,6 @@ mod progress;
 mod queue;
 mod read;
 mod report;
-mod retired;
 mod run;
 mod schedule;
 mod show;

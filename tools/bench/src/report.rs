@@ -1,7 +1,6 @@
 //! The result of a run, printed as a table or as JSON.
 //!
-//! A *control* is comparable work on this machine without a broker. Fields of the type `Retired`
-//! are always null, and remain only because earlier releases printed them.
+//! A *control* is comparable work on this machine without a broker.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +12,6 @@ use super::machine::{Control, Controls, Machine, Pauses};
 use super::number::{GB, float, rate, rounded, share};
 use super::phase::Phase;
 use super::plan::{Plan, PlanJson, Workload};
-use super::retired::Retired;
 
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
@@ -60,9 +58,6 @@ pub(crate) struct WorkloadReport {
     pub(super) fresh: Option<Control>,
     /// How long requests wait for a core; only with a rate.
     pub(super) pauses_us: Option<Pauses>,
-    void: Retired,
-    fresh_void: Retired,
-    pauses_void: Retired,
     /// Only with `--verify`.
     pub(super) verified: Option<FaultyRecords>,
     /// Whether `--verify` has found no fault.
@@ -116,9 +111,6 @@ impl WorkloadReport {
             share_of_fresh: share_of(&controls.fresh),
             fresh: controls.fresh,
             pauses_us: controls.pauses,
-            void: Retired,
-            fresh_void: Retired,
-            pauses_void: Retired,
             verified: phase.verification.map(|it| it.verdict),
             is_intact: phase.verification.map(|it| it.is_intact),
         }

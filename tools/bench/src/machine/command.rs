@@ -16,7 +16,6 @@ use super::super::folder::folder;
 use super::super::latency::Latencies;
 use super::super::number::{length, rate};
 use super::super::payload::{Payload, PayloadKind};
-use super::super::retired::Retired;
 use super::bare_loop::BareLoop;
 use super::describe::Machine;
 use super::echo::Echo;
@@ -48,17 +47,8 @@ pub struct MachineArgs {
 #[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
 pub(crate) struct MachineReport {
     machine: Machine,
-    figures: Vec<MachineFigure>,
+    figures: Vec<Figure>,
     pauses_us: Pauses,
-}
-
-#[derive(Debug, Serialize)]
-#[cfg_attr(feature = "json-schema", derive(schemars::JsonSchema))]
-struct MachineFigure {
-    #[serde(flatten)]
-    figure: Figure,
-    expected: Retired,
-    part: Retired,
 }
 
 impl MachineArgs {
@@ -74,10 +64,7 @@ impl MachineArgs {
         if !console.is_json() {
             return Ok(show_figures(console, &figures, &machine)?);
         }
-        let figures = figures.into_iter();
-        let figures =
-            figures.map(|figure| MachineFigure { figure, expected: Retired, part: Retired });
-        console.json(&MachineReport { machine, figures: figures.collect(), pauses_us })
+        console.json(&MachineReport { machine, figures, pauses_us })
     }
 
     fn measure(&self, folder: &Path) -> io::Result<(Vec<Figure>, Pauses)> {

@@ -17,7 +17,6 @@ use super::super::latency::{Latencies, Percentiles};
 use super::super::number::{GB, float, length, rate, rounded, share, wide};
 use super::super::payload::Payload;
 use super::super::plan::{BenchDurability, Plan, Workload};
-use super::super::retired::Retired;
 use super::bare_loop::BareLoop;
 use super::describe::free_memory_bytes;
 use super::echo::Echo;
@@ -54,7 +53,6 @@ pub(crate) struct Control {
     /// Client and server together: both are threads of this process.
     cpu_seconds_per_gb: f64,
     pub(crate) latency_us: Option<Percentiles>,
-    expected: Retired,
 }
 
 /// The controls of a run; `None` where no control is comparable.
@@ -219,7 +217,6 @@ impl FinishedRun {
             bytes_per_second: rounded(rate(bytes, time), 0),
             cpu_seconds_per_gb: rounded(share(cpu_seconds, float(bytes) / GB), 3),
             latency_us: None,
-            expected: Retired,
         })
     }
 }

@@ -23,10 +23,6 @@ fn report(workload: &str, options: &[&str]) -> Value {
     for (share, control) in [("share_of_machine", "control"), ("share_of_fresh", "fresh")] {
         assert_eq!(report[share].is_f64(), report[control].is_object(), "{share}: {report}");
     }
-    // Released fields that are now always null.
-    for field in ["void", "fresh_void", "pauses_void"] {
-        assert!(report.as_object().unwrap()[field].is_null(), "{field}: {report}");
-    }
     report
 }
 
@@ -86,7 +82,6 @@ fn produce_replicated_is_compared_with_bare_loop() {
     let options = ["--records", "5000", "--durability", "replicated", "--batch-bytes", "16384"];
     let report = report("produce", &options);
     assert_eq!(report["control"]["what"], "the bare produce loop");
-    assert!(report["control"].as_object().unwrap()["expected"].is_null(), "{report}");
     assert_eq!(report["fresh"]["what"], "the bare produce loop into new memory");
     assert!(report["fresh"]["bytes_per_second"].as_f64().unwrap() > 0.0, "{report}");
 }
@@ -212,8 +207,6 @@ fn machine() {
     check_pauses(&measured["pauses_us"]);
     let first = measured["figures"][0].as_object().unwrap();
     assert_eq!(first["what"], "cores standing still", "{measured}");
-    // Released fields that are now always null.
-    assert!(first["expected"].is_null() && first["part"].is_null(), "{measured}");
 }
 
 /// Measures for the first of these times that is long enough: within a few milliseconds, a busy
