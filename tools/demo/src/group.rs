@@ -168,7 +168,7 @@ impl Members {
             return Ok(());
         }
         console.line("")?;
-        let heads = ["#partition", "owner before", "owner after", "#committed", "#log end", "#lag"];
+        let heads = ["#partition", "owner before", "owner after", "#committed", "#end", "#lag"];
         let mut table = Table::new(&heads);
         let owners = outcome.owners_before.iter().zip(&outcome.owners_after);
         for (offset, (owner, next)) in partitions(after).zip(owners) {

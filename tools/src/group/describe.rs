@@ -134,7 +134,7 @@ fn partitions(inspected: &Inspected, names: &Names) -> Table {
         "topic",
         "#partition",
         "#committed",
-        "#log end",
+        "#end",
         "#lag",
         "#behind",
         "owner",

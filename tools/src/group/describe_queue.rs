@@ -78,7 +78,7 @@ fn partitions(partitions: &[Followed]) -> Table {
         "topic",
         "#partition",
         "#?start",
-        "#?log end",
+        "#?end",
         "#ready",
         "#locked",
         "#delayed",

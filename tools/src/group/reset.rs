@@ -172,7 +172,7 @@ impl ResetArgs {
 
 fn table(plan: &ResetPlan) -> Table {
     let heads =
-        ["topic", "#partition", "#before", "#after", "#change", "#log start", "#log end", "~note"];
+        ["topic", "#partition", "#before", "#after", "#change", "#log start", "#end", "~note"];
     let mut table = Table::new(&heads);
     for partition in &plan.partitions {
         let change = |before: i64| {
@@ -186,7 +186,7 @@ fn table(plan: &ResetPlan) -> Table {
             partition.after.to_string(),
             partition.before.map_or_else(|| "-".to_owned(), change),
             partition.log_start.to_string(),
-            partition.log_end.to_string(),
+            partition.high_watermark.to_string(),
             partition.note.clone().unwrap_or_default(),
         ]);
     }

@@ -195,8 +195,6 @@ impl BatchItem {
 pub(crate) struct ProducerItem {
     producer: i64,
     producer_epoch: i16,
-    /// The released name of `producer_epoch`.
-    epoch: i16,
     last_sequence: i32,
     last_offset: i64,
     records: i64,
@@ -212,7 +210,6 @@ impl ProducerItem {
         Self {
             producer: row.producer,
             producer_epoch: row.epoch,
-            epoch: row.epoch,
             last_sequence: row.last_sequence,
             last_offset: row.last_offset,
             records: row.records(),
@@ -223,7 +220,7 @@ impl ProducerItem {
     }
 
     fn text(&self) -> String {
-        let Self { producer, epoch, last_sequence, last_offset, records, .. } = *self;
+        let Self { producer, producer_epoch, last_sequence, last_offset, records, .. } = *self;
         let appended = timestamp::print(TimestampMs::new(self.appended));
         let content = match self.transaction_number {
             _ if records > 0 => format!(
@@ -237,7 +234,10 @@ impl ProducerItem {
             _ => format!("no batch is remembered, last seen {appended}"),
         };
         let open = self.open_from.map(|first| format!(", transaction open from offset {first}"));
-        format!("  producer {producer} epoch {epoch}: {content}{}", open.unwrap_or_default())
+        format!(
+            "  producer {producer} epoch {producer_epoch}: {content}{}",
+            open.unwrap_or_default()
+        )
     }
 }
 

@@ -115,7 +115,7 @@ fn oldest_due(findings: Option<QueueFindings>) -> Cell {
 
 /// Brokers with their disks and connections.
 pub(super) fn brokers(figures: &Figures) -> Page {
-    let digits = figures.brokers.iter().map(|it| number(it.id).text.len()).max().unwrap_or(0);
+    let digits = figures.brokers.iter().map(|it| number(it.broker).text.len()).max().unwrap_or(0);
     // A sum would hide a full disk, so the column is about each broker's fullest disk.
     let free = if figures.brokers.iter().any(|it| it.disks > 1) { "min free" } else { "free" };
     let mut page = page(&[
@@ -131,7 +131,7 @@ pub(super) fn brokers(figures: &Figures) -> Page {
     page.rows.extend(figures.brokers.iter().map(|broker| {
         let state = broker.trouble.as_ref().filter(|_| !broker.is_gone).unwrap_or(&broker.state);
         let cells = vec![
-            number(broker.id),
+            number(broker.broker),
             text(&broker.address),
             text(state),
             or_dash(broker.records_per_second, rate(Rate::records)),
@@ -140,7 +140,7 @@ pub(super) fn brokers(figures: &Figures) -> Page {
             or_dash(broker.fullest_disk.as_ref().map(|disk| disk.free_bytes), size),
             connections(broker.native_connections, broker.kafka_connections),
         ];
-        Row { name: broker.id.to_string(), cells }
+        Row { name: broker.broker.to_string(), cells }
     }));
     page
 }
@@ -225,7 +225,7 @@ pub(super) fn topics(figures: &Figures, with_internal: bool) -> Page {
             or_dash(topic.bytes_per_second, rate(Rate::bytes)),
         ];
         cells.extend(has_reads.then(|| or_dash(topic.read_bytes_per_second, rate(Rate::bytes))));
-        cells.extend([number(topic.records), size(topic.bytes)]);
+        cells.extend([number(topic.records), size(topic.log_bytes)]);
         cells.extend(has_store.then(|| or_dash(topic.remote_bytes.map(u64::cast_signed), size)));
         Row { name: topic.topic.clone(), cells }
     }));
@@ -256,7 +256,7 @@ pub(super) fn partitions(topic: &MonitoredTopic) -> Page {
             number(partition.high_watermark),
             or_dash(partition.records_per_second, rate(Rate::records)),
             or_dash(partition.bytes_per_second, rate(Rate::bytes)),
-            size(partition.bytes),
+            size(partition.log_bytes),
         ];
         Row { name: partition.partition.to_string(), cells }
     }));

@@ -30,7 +30,7 @@ fn write_damaged_logs(data: &Path) {
     let topic = broker.run(&["topic", "describe", "events", "--output", "json"]).good().json();
     assert_eq!(broker.stop(), 0);
     for partition in 0..PARTITIONS {
-        let folder = data.join(format!("{}-{partition}", topic["id"].as_str().unwrap()));
+        let folder = data.join(format!("{}-{partition}", topic["topic_id"].as_str().unwrap()));
         let log = std::fs::File::options().write(true).open(folder.join(format!("{:020}.log", 0)));
         log.unwrap().write_all_at(b"damage", 500_000).unwrap();
     }

@@ -24,7 +24,7 @@ fn key_indexer_holds_one_large_batch_at_a_time() {
             .good();
     }
     let topic = broker.run(&["topic", "describe", "large", "--output", "json"]).good().json();
-    let index = data.join(format!("{}-0/{:020}.keys", topic["id"].as_str().unwrap(), 0));
+    let index = data.join(format!("{}-0/{:020}.keys", topic["topic_id"].as_str().unwrap(), 0));
     assert_eq!(broker.stop(), 0);
 
     // The checks of the producers' batches have taken memory, too.

@@ -50,8 +50,6 @@ pub struct ClusterStatus {
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct BrokerStatus {
     pub broker: i32,
-    /// The released name of `broker`.
-    pub id: i32,
     pub epoch: i64,
     pub host: String,
     pub port: u16,
@@ -132,7 +130,6 @@ impl BrokerStatus {
         let clocks = clock.zip(clocks::reference(&overview.clocks, overview.cluster.controller));
         Self {
             broker: it.id.get(),
-            id: it.id.get(),
             epoch: it.epoch.get(),
             host: it.host.clone(),
             port: it.port,

@@ -181,8 +181,6 @@ pub struct GroupPartition {
     pub committed: Option<i64>,
     pub log_start: Option<i64>,
     pub high_watermark: Option<i64>,
-    /// The released name of `high_watermark`.
-    pub log_end: Option<i64>,
     pub lag_records: Option<i64>,
     pub lag_ms: Option<i64>,
     /// The unfinished records of a queue; null for other groups.
@@ -265,7 +263,6 @@ fn shown_partition(
         committed: known(it.committed.get()),
         log_start: known(it.log_start.get()),
         high_watermark: known(it.high_watermark.get()),
-        log_end: known(it.high_watermark.get()),
         lag_records: known(it.lag_records),
         lag_ms: known(it.lag_ms),
         queue: followed.and_then(|followed| followed.queue),

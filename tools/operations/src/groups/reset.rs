@@ -64,8 +64,6 @@ pub struct ResetPartition {
     pub after: i64,
     pub log_start: i64,
     pub high_watermark: i64,
-    /// The released name of `high_watermark`.
-    pub log_end: i64,
     /// The reason why `after` is not the offset that was asked for.
     pub note: Option<String>,
 }
@@ -122,7 +120,6 @@ impl ResetPartition {
             after: planned.after.get(),
             log_start: planned.log_start.get(),
             high_watermark: planned.log_end.get(),
-            log_end: planned.log_end.get(),
             note: note(planned, to),
         }
     }

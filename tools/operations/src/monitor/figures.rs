@@ -43,12 +43,8 @@ pub struct Figures {
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct MonitoredBroker {
     pub broker: i32,
-    /// The released name of `broker`.
-    pub id: i32,
     pub address: String,
     pub version: String,
-    /// The released name of `version`.
-    pub release: String,
     /// True for a broker that does not answer, or that the cluster no longer lists.
     pub is_gone: bool,
     #[serde(flatten)]
@@ -96,8 +92,6 @@ pub struct MonitoredTopic {
     #[serde(skip)]
     pub record_count: RecordCount,
     pub log_bytes: i64,
-    /// The released name of `log_bytes`.
-    pub bytes: i64,
     /// The size in the store; absent without tiering, and while it is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remote_bytes: Option<u64>,
@@ -125,14 +119,10 @@ pub struct MonitoredPartition {
     pub log_start: i64,
     pub high_watermark: i64,
     pub log_bytes: i64,
-    /// The released name of `log_bytes`.
-    pub bytes: i64,
     pub records_per_second: Option<Rate>,
     pub bytes_per_second: Option<Rate>,
     /// The reason why the answering broker does not know the log.
     pub error: Option<String>,
-    /// The released name of `error`.
-    pub trouble: Option<String>,
 }
 
 /// The rates into some partitions; `None` before the second sample.
@@ -248,10 +238,8 @@ fn broker(it: &DescribedBroker, sample: &Sample, topics: &[MonitoredTopic]) -> M
     let broken = it.directories.iter().find(|directory| directory.state != "online");
     MonitoredBroker {
         broker: it.id.get(),
-        id: it.id.get(),
         address: format!("{}:{}", it.host, it.port),
         version: it.version.clone(),
-        release: it.version.clone(),
         is_gone: !answers,
         health: ShownState::of(it, answers),
         state: if is_listed { state.to_string() } else { "gone".to_owned() },
@@ -291,7 +279,6 @@ fn topic(it: &DescribedTopic, sample: &Sample, history: &SampleHistory) -> Monit
         records: partitions.iter().map(|log| (log.high_watermark - log.log_start).max(0)).sum(),
         record_count: RecordCount::of(it),
         log_bytes,
-        bytes: log_bytes,
         remote_bytes: sample.remote_bytes.get(&it.name).copied(),
         records_per_second: sum(partitions.iter().map(|it| it.records_per_second)),
         bytes_per_second: sum(partitions.iter().map(|it| it.bytes_per_second)),
@@ -321,10 +308,8 @@ fn partition(
         log_start: it.log_start.get(),
         high_watermark: it.high_watermark.get(),
         log_bytes: it.log_bytes,
-        bytes: it.log_bytes,
         records_per_second: growth.map(|it| it.records),
         bytes_per_second: growth.map(|it| it.bytes),
-        trouble: error.clone(),
         error,
     }
 }

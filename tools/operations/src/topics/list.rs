@@ -63,22 +63,16 @@ impl TopicContent {
     }
 }
 
-/// The JSON fields for a topic's name and id: those that all commands share, and those that were
-/// released first.
+/// The JSON fields for a topic's name and id, which all commands share.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct TopicNames {
     pub topic: String,
     pub topic_id: String,
-    /// The released name of `topic`.
-    pub name: String,
-    /// The released name of `topic_id`.
-    pub id: String,
 }
 
 impl TopicNames {
     pub(super) fn new(topic: String, id: TopicId) -> Self {
-        let topic_id = id.to_string();
-        Self { name: topic.clone(), id: topic_id.clone(), topic, topic_id }
+        Self { topic, topic_id: id.to_string() }
     }
 }
 

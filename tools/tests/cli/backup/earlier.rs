@@ -166,7 +166,7 @@ fn expired_state_makes_space_even_for_a_run_that_fails() {
     site.produce("events", "three\n");
     // The next run cannot create its folder.
     fs::create_dir(site.path("backup/run-000003")).unwrap();
-    let id = describe(&site.broker, "events")["id"].as_str().unwrap().to_owned();
+    let id = describe(&site.broker, "events")["topic_id"].as_str().unwrap().to_owned();
     let blocker = site.path(&format!("backup/run-000003/{id}-0"));
     std::os::unix::fs::symlink("nowhere", &blocker).unwrap();
     site.run("backup create backup --keep-earlier 1ms").failed(1, &["cannot create"]);

@@ -179,8 +179,10 @@ fn deleted_topic_stays_beside_its_namesake() {
     let site = Site::backed_up();
     site.run("consume events --group readers --count 1").good();
     site.run("backup create backup").good();
-    let kept =
-        format!("events.deleted-{}", describe(&site.broker, "events")["id"].as_str().unwrap());
+    let kept = format!(
+        "events.deleted-{}",
+        describe(&site.broker, "events")["topic_id"].as_str().unwrap()
+    );
     site.run("topic delete events --yes").good();
     site.run("topic create events").good();
     site.produce("events", "newer\n");

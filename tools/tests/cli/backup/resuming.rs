@@ -32,7 +32,7 @@ fn fail_first_run(site: &Site) -> Vec<PathBuf> {
     for name in ["backup.lock", "journal-000000"] {
         fs::write(site.path("backup").join(name), "").unwrap();
     }
-    let id = describe(&site.broker, "events")["id"].as_str().unwrap().to_owned();
+    let id = describe(&site.broker, "events")["topic_id"].as_str().unwrap().to_owned();
     let blocker = run.join(format!("{id}-{}", PARTITIONS - 1));
     symlink("nowhere", &blocker).unwrap();
     site.run("backup create backup").failed(1, &["cannot create", "the next run continues"]);

@@ -225,7 +225,7 @@ fn options_set_listeners_disks_and_json_logs() {
     assert_eq!(broker.http, "");
     let status =
         broker.run(&["cluster", "status", "--broker", second, "--output", "json"]).good().json();
-    assert_eq!(status["brokers"][0]["id"], 7);
+    assert_eq!(status["brokers"][0]["broker"], 7);
     assert_eq!(status["brokers"][0]["directories"].as_array().unwrap().len(), 2);
     for line in broker.log().lines() {
         serde_json::from_str::<serde_json::Value>(line).unwrap();

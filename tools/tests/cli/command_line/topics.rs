@@ -36,7 +36,7 @@ fn topics_are_created_changed_and_deleted() {
     assert_eq!(created.stdout, "created topic events with 3 partitions\n");
 
     let listed = broker.run(&["topic", "list", "--output", "json"]).good().json();
-    assert_eq!((&listed[0]["name"], &listed[0]["partitions"]), (&"events".into(), &3.into()));
+    assert_eq!((&listed[0]["topic"], &listed[0]["partitions"]), (&"events".into(), &3.into()));
     let table = broker.run(&["topic", "describe", "events"]).good().stdout;
     assert!(table.contains("HIGH WATERMARK") && table.contains("retention.ms"), "{table}");
     assert!(!table.contains("segment.bytes"), "only what was changed: {table}");
@@ -87,7 +87,7 @@ fn several_topics_are_created_together_or_not_at_all() {
     play(&broker, "several-topics");
     let again = ["topic", "create", "b", "a", "-p", "3", "--if-not-exists", "--output", "json"];
     let told = broker.run(&again).good().json_lines();
-    assert_eq!((&told[1]["name"], &told[1]["created"]), (&"a".into(), &false.into()));
+    assert_eq!((&told[1]["topic"], &told[1]["created"]), (&"a".into(), &false.into()));
 }
 
 #[test]

@@ -39,7 +39,7 @@ fn reset_to_a_time_rereads_later_records() {
         let partition = one["partition"].as_i64().unwrap();
         let since = |line: &&[i64; 3]| line[0] == partition && line[2] >= MOMENT_MS;
         let first = all.iter().filter(since).map(|line| line[1]).min();
-        assert_eq!(one["after"].as_i64(), first.or(one["log_end"].as_i64()), "{one}");
+        assert_eq!(one["after"].as_i64(), first.or(one["high_watermark"].as_i64()), "{one}");
         assert_eq!(one["before"].as_i64(), before[usize::try_from(partition).unwrap()]);
     }
     let told = broker.run(&["group", "reset", "g", "--to-time", MOMENT]).good();

@@ -109,7 +109,7 @@ fn by_hand(broker: &Broker, read: &BTreeSet<[i64; 3]>) {
             i64::try_from(lines.filter(|line| line[0] == partition).count()).unwrap()
         };
         assert_eq!(it["committed"], count(&mut read.iter()), "{it}");
-        assert_eq!(it["log_end"], count(&mut all.iter()), "{it}");
+        assert_eq!(it["high_watermark"], count(&mut all.iter()), "{it}");
         assert_eq!(it["lag_records"], count(&mut unread.iter()), "{it}");
         // The age of the next record, computed from its timestamp. All partitions must use the same
         // current time.

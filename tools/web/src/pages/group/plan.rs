@@ -110,7 +110,6 @@ mod tests {
             after,
             log_start: 100,
             high_watermark: 200,
-            log_end: 200,
             note: None,
         };
         summary(&changes.iter().map(partition).collect::<Vec<_>>())
