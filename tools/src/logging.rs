@@ -6,7 +6,9 @@ use thalweg_command::console::wants_colour;
 use thalweg_command::escape;
 use thalweg_config::{LogConfig, LogFormat};
 use thalweg_operations::values::printable;
-use thalweg_runtime::log_levels::{LogFilter, LogLevels, ProcessLog, ROOT_LOGGER};
+use thalweg_runtime::log_levels::{
+    LogFilter, LogLevelError, LogLevels, ProcessLog, ROOT_LOGGER, check_logger,
+};
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::{LevelFilter, ParseError, Targets};
 use tracing_subscriber::fmt::format::{DefaultFields, FormatFields, Writer};
@@ -23,62 +25,6 @@ const OWN: &str = "thalweg";
 /// The only library whose details a broker may log. It names entries and snapshots without their
 /// content.
 const RAFT: &str = "openraft";
-
-/// Former module paths, which users may have in `log.level`, each with the present paths of that
-/// code. The first present path contains the others.
-const PACKAGES: &[(&str, &[&str])] = &[
-    ("thalweg_broker::auth", &["thalweg_auth"]),
-    ("thalweg_base", &["thalweg_runtime"]),
-    ("thalweg_broker::base", &["thalweg_runtime"]),
-    ("thalweg_broker::metrics", &["thalweg_metrics"]),
-    ("thalweg_broker::transport", &["thalweg_runtime::transport"]),
-    ("thalweg_remote", &["thalweg_tiering"]),
-    ("thalweg_broker::remote_reads", &["thalweg_broker::tiering::remote_reads"]),
-    ("thalweg_broker::coordinator::queues", &["thalweg_broker::queues"]),
-    ("thalweg_broker::coordinator::group", &["thalweg_groups"]),
-    (
-        "thalweg_broker::cluster",
-        &["thalweg_cluster", "thalweg_cluster::log", "thalweg_cluster::metadata"],
-    ),
-    (
-        "thalweg_broker::partition",
-        &[
-            "thalweg_partition",
-            "thalweg_partition::background",
-            "thalweg_partition::disk",
-            "thalweg_partition::driver",
-        ],
-    ),
-];
-
-/// Applies the level of a former path to its present paths, unless these have levels of their own.
-fn with_packages(wanted: Targets) -> Targets {
-    let mut levels: Vec<_> = wanted.iter().collect();
-    // A later level for the same target wins, so the most specific target comes last.
-    levels.sort_by_key(|(target, _)| target.len());
-    let mut all = wanted.clone();
-    for (target, level) in levels {
-        for (module, paths) in PACKAGES {
-            if module.starts_with(target) {
-                all = all.with_target(paths[0], level);
-            } else if let Some(inner) = target.strip_prefix(module) {
-                all = all.with_targets(paths.iter().map(|path| (format!("{path}{inner}"), level)));
-            }
-        }
-    }
-    with_service(all.with_targets(wanted))
-}
-
-/// Applies the levels of `thalweg_broker` and its modules to the same paths in `thalweg_service`,
-/// unless these have levels of their own. Both packages were one until release 0.4.
-fn with_service(wanted: Targets) -> Targets {
-    let moved = wanted.iter().filter_map(|(target, level)| {
-        let module = target.strip_prefix("thalweg_broker")?;
-        Some((format!("thalweg_service{module}"), level))
-    });
-    let all = wanted.clone().with_targets(moved);
-    all.with_targets(wanted)
-}
 
 /// Limits libraries to the level `info`. Their details are not ours to check, and may quote the
 /// headers of HTTP or other bytes with a secret.
@@ -100,7 +46,7 @@ fn levels_in_force(configured: &Targets, temporary: &LogLevels) -> Targets {
     if let Some(level) = temporary.root() {
         wanted = wanted.with_default(level);
     }
-    wanted = wanted.with_targets(with_packages(temporary.of_modules().collect()));
+    wanted = wanted.with_targets(temporary.of_modules());
     let audit = level_of(configured, AUDIT).max(level_of(&wanted, AUDIT));
     without_details_of_libraries(&wanted.with_target(AUDIT, audit))
 }
@@ -164,12 +110,13 @@ pub(crate) fn for_broker(config: &LogConfig) -> Result<(), ParseError> {
     // broker that restarts. `log.level` can name them to show these lines. Changes are logged at
     // every level, because their lines have the former values.
     let levels = format!("openraft=off,thalweg_client=off,audit::change=info,{}", config.level);
-    let wanted = levels.parse().map(with_packages);
+    let wanted = levels.parse::<Targets>();
     let default = || Targets::new().with_default(LevelFilter::INFO);
     let (wanted, problem) = match wanted {
         Ok(wanted) => (wanted, Ok(())),
         Err(error) => (default(), Err(error)),
     };
+    let unknown = unknown_loggers(&wanted);
     let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr);
     let (filter, in_force) = reload::Layer::new(levels_in_force(&wanted, &LogLevels::default()));
     ProcessLog::install(Box::new(BrokerLogFilter { configured: wanted, in_force }));
@@ -184,7 +131,16 @@ pub(crate) fn for_broker(config: &LogConfig) -> Result<(), ParseError> {
             std::panic::set_hook(Box::new(|panic| tracing::error!("{panic}")));
         }
     }
+    for error in unknown {
+        tracing::warn!("a level in log.level has no effect: {error}");
+    }
     problem
+}
+
+/// Finds targets that look like our own, but name no code. Any library may be a target, too.
+fn unknown_loggers(wanted: &Targets) -> Vec<LogLevelError> {
+    let own = wanted.iter().filter(|(target, _)| target.starts_with(OWN));
+    own.filter_map(|(target, _)| check_logger(target).err()).collect()
 }
 
 /// Sets up the log of client commands: warnings, and more with each `--verbose`. Warnings of the
@@ -212,10 +168,6 @@ mod tests {
 
     use super::*;
 
-    fn debugs(levels: &str, target: &str) -> bool {
-        with_packages(levels.parse().unwrap()).would_enable(target, &Level::DEBUG)
-    }
-
     fn level(configured: &str, temporary: &str, target: &str) -> String {
         let temporary = LogLevels::parse(temporary).unwrap();
         let levels = levels_in_force(&configured.parse().unwrap(), &temporary);
@@ -234,8 +186,6 @@ mod tests {
             ("debug", "thalweg_web::api", "warn"),
             ("thalweg_web=trace", "thalweg_web::api", "trace"),
             ("thalweg_web=trace", "thalweg_auth", "info"),
-            ("thalweg_broker=debug", "thalweg_service::api", "debug"),
-            ("thalweg_base=debug", "thalweg_runtime::tasks", "debug"),
         ] {
             assert_eq!(level(configured, temporary, target), expected, "{temporary} {target}");
         }
@@ -258,41 +208,9 @@ mod tests {
     }
 
     #[test]
-    fn released_names_apply_to_moved_code() {
-        let cache = "thalweg_tiering::cache::driver";
-        let worker = "thalweg_service::queues::worker";
-        for (released, target) in [
-            ("thalweg_base", "thalweg_runtime::tasks"),
-            ("thalweg_base::tasks", "thalweg_runtime::tasks"),
-            ("thalweg_base::transport", "thalweg_runtime::transport::port_listener"),
-            ("thalweg_broker::base::tasks", "thalweg_runtime::tasks"),
-            ("thalweg_broker::transport", "thalweg_runtime::transport::port_listener"),
-            ("thalweg_remote", cache),
-            ("thalweg_remote::cache", cache),
-            ("thalweg_broker::remote_reads", "thalweg_service::tiering::remote_reads"),
-            ("thalweg_broker", "thalweg_service::api::produce"),
-            ("thalweg_broker::replication::fetcher", "thalweg_service::replication::fetcher"),
-            ("thalweg_broker::queues", worker),
-            ("thalweg_broker::coordinator", worker),
-            ("thalweg_broker::coordinator::queues::worker", worker),
-        ] {
-            assert!(debugs(&format!("info,{released}=debug"), target), "{released}");
-            assert!(!debugs(&format!("debug,{released}=info"), target), "{released}");
-        }
-        assert!(!debugs("info,thalweg_remote::store=debug", cache));
-        assert!(!debugs("thalweg_remote=debug,thalweg_tiering=info", cache));
-        assert!(!debugs("thalweg_broker::coordinator=debug,thalweg_broker::queues=info", worker));
-        assert!(debugs("thalweg_broker=info,thalweg_service=debug", "thalweg_service::api"));
-    }
-
-    #[test]
-    fn levels_of_the_brokers_modules_apply_to_its_packages() {
-        let flusher = "thalweg_partition::disk::flusher";
-        for module in ["", "::partition", "::partition::flusher"] {
-            assert!(debugs(&format!("info,thalweg_broker{module}=debug"), flusher), "{module}");
-        }
-        assert!(!debugs("info,thalweg_broker::cluster=debug", flusher));
-        assert!(!debugs("thalweg_broker::partition=info,thalweg_broker=debug", flusher));
-        assert!(!debugs("thalweg_broker=debug,thalweg_partition=info", flusher));
+    fn own_targets_that_name_no_code_are_found() {
+        let count = |levels: &str| unknown_loggers(&levels.parse().unwrap()).len();
+        assert_eq!(count("info,hyper=trace,thalweg_partition=debug,thalweg_broker::server=off"), 0);
+        assert_eq!(count("info,thalweg_partitions=debug,thalweg_broker::partition=debug"), 2);
     }
 }

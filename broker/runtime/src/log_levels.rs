@@ -39,8 +39,9 @@ pub const LOGGERS: [&str; 17] = [
     "thalweg_web",
 ];
 
-/// The name of `thalweg_runtime` until release 0.5, which still selects that package.
-const FORMER_LOGGER: &str = "thalweg_base";
+/// The beginnings of the modules of `thalweg_broker`. Its name suggests that it has all of a
+/// broker's code, so any other module is refused.
+const BROKER_MODULES: [&str; 2] = ["thalweg_broker::frontend", "thalweg_broker::server"];
 
 /// A forgotten level must not fill a disk for weeks.
 const DURATION_MAX: Duration = Duration::from_hours(24);
@@ -124,15 +125,18 @@ impl fmt::Display for LogLevels {
     }
 }
 
-fn check_logger(logger: &str) -> Result<(), LogLevelError> {
+/// Checks that a logger is one of [`LOGGERS`], or a module of it.
+pub fn check_logger(logger: &str) -> Result<(), LogLevelError> {
     let package = logger.split("::").next().unwrap_or_default();
     let is_word = |word: &str| {
         !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
     };
     let is_path = logger.len() <= LOGGER_BYTES_MAX && logger.split("::").all(is_word);
+    let is_foreign_module = logger.starts_with("thalweg_broker::")
+        && !BROKER_MODULES.iter().any(|module| logger.starts_with(module));
     match logger {
         "audit" => Err(LogLevelError::Audit),
-        _ if is_path && (LOGGERS.contains(&package) || package == FORMER_LOGGER) => Ok(()),
+        _ if is_path && LOGGERS.contains(&package) && !is_foreign_module => Ok(()),
         _ => Err(LogLevelError::Logger(logger.chars().take(LOGGER_BYTES_MAX).collect())),
     }
 }
@@ -256,9 +260,10 @@ mod tests {
     }
 
     #[test]
-    fn former_name_of_this_package_is_a_logger() {
-        let text = "thalweg_base=debug,thalweg_base::tasks=off";
-        assert_eq!(LogLevels::parse(text).unwrap().to_string(), text);
+    fn broker_has_only_its_own_modules() {
+        assert_eq!(check_logger("thalweg_broker::server::listener"), Ok(()));
+        let other = "thalweg_broker::partition";
+        assert_eq!(check_logger(other), Err(LogLevelError::Logger(other.to_owned())));
     }
 
     #[test]
