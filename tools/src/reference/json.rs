@@ -1,7 +1,7 @@
 //! The reference of the JSON output, from the schemas of the printed types.
 //!
-//! The page is also the record of the released fields: no rewrite removes a field from it, or
-//! changes its type. `tests/cli/command_line/json_output.rs` compares it with real output.
+//! No rewrite removes a field from the page or changes its type, so that no script breaks by
+//! accident. `tests/cli/command_line/json_output.rs` compares the page with real output.
 
 use std::collections::BTreeSet;
 
@@ -113,7 +113,7 @@ fn page_of_json_is_current_and_keeps_its_fields() {
     let lost = &documented_fields(page.generated()) - &documented_fields(&text);
     assert!(
         lost.is_empty(),
-        "released fields keep their names and types; delete a row from the page only if no release has it: {lost:#?}"
+        "scripts may use these fields; name the change in CHANGELOG.md, and delete their rows from the page: {lost:#?}"
     );
     page.compare(&text);
 }
