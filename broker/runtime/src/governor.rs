@@ -1,12 +1,13 @@
 //! Decides how fast background work may run, and whether it keeps up. Pure.
 //!
-//! The *load* of a work is the rate at which new bytes arrive for it. Its rate is a multiple of
-//! that load, and not of its backlog: an old backlog, however large, must not take a disk from the
-//! clients.
+//! The *load* is the rate at which new bytes arrive for a kind of work, such as compaction. The
+//! work may run at a multiple of its load, whatever its backlog: an old backlog, however large,
+//! must not take a disk from the clients.
 //!
 //! ```text
-//!     keeps up -> behind   : without a rest, the backlog has grown in three periods in a row
-//!     behind   -> keeps up : the work rests, or the backlog has shrunk in a period
+//!     keeps up -> behind   : the work was never idle, and the backlog has grown in three periods
+//!                            in a row
+//!     behind   -> keeps up : the work is idle, or the backlog has shrunk in a period
 //! ```
 //!
 //! Growth counts only beyond the old bytes that the work has rewritten meanwhile. New records wait
@@ -115,7 +116,7 @@ pub struct WorkSample {
     /// The bytes that the work has processed again, although they were no part of its backlog.
     pub rewritten_bytes: u64,
     /// Whether the work has had nothing to do at some moment.
-    pub has_rested: bool,
+    pub was_idle: bool,
 }
 
 /// The rate of one work, and the trend of its backlog.
@@ -131,7 +132,7 @@ pub struct Governor {
     /// The time up to which the load is known, and the bytes that have arrived since.
     unsampled: Option<(Monotonic, u64)>,
     backlog_bytes: u64,
-    /// `None` while the work rests.
+    /// `None` while the work is idle.
     trend: Option<BacklogTrend>,
 }
 
@@ -159,7 +160,7 @@ impl Governor {
     pub fn observe(&mut self, sample: WorkSample, now: Monotonic) {
         self.measure_load(sample.arrived_bytes, now);
         self.backlog_bytes = sample.backlog_bytes;
-        if sample.has_rested {
+        if sample.was_idle {
             self.trend = None;
         } else {
             self.trend.get_or_insert_with(|| BacklogTrend::new(now)).observe(sample, now);
@@ -212,7 +213,7 @@ impl Governor {
     }
 }
 
-/// The backlog of a work since its last rest.
+/// The backlog since the work was last idle.
 #[derive(Debug)]
 struct BacklogTrend {
     period_began: Monotonic,

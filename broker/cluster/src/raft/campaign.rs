@@ -57,7 +57,7 @@ async fn send_heartbeats(node: &RaftNode, calls: &dyn BrokerLink) {
             drop(node.raft.trigger().heartbeat().await);
             let keep_alive = |voter| node.network.keep_alive(voter, vote).boxed();
             messages.extend(node.others().into_iter().map(keep_alive));
-        } else if node.state.leadership().tells(node.state.now()) {
+        } else if node.state.leadership().must_notify(node.state.now()) {
             messages.push(tell_resigned(node, calls).boxed());
         }
         if node.leads_majority() {
@@ -106,8 +106,8 @@ async fn hold_election(node: &RaftNode, voters: &Voters, calls: &dyn BrokerLink)
     }
     if is_supported {
         tracing::info!("no controller answers: asking the voters to elect this broker");
-        state.elections().stood(state.now(), node.others().len(), fastrand::f64());
-        state.leadership().stood();
+        state.elections().began_election(state.now(), node.others().len(), fastrand::f64());
+        state.leadership().began_election();
         let asks_for_support = false;
         drop(node.raft.trigger().elect(asks_for_support).await);
     } else {

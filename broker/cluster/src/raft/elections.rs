@@ -197,7 +197,7 @@ impl Elections {
     }
 
     /// Notes that this voter asks `others` voters for their votes.
-    pub(super) fn stood(&mut self, now: Monotonic, others: usize, random: f64) {
+    pub(super) fn began_election(&mut self, now: Monotonic, others: usize, random: f64) {
         self.attempt = Attempt::Standing { unanswered: others };
         self.not_before = now.plus(STANDING_MAX);
         if others == 0 {
@@ -235,7 +235,7 @@ mod tests {
         let mut elections = Elections::new(at(0), 0.5);
         elections.leader_seen(at(1_000));
         assert_eq!(elections.due(), at(2_250));
-        elections.stood(at(2_250), 1, 0.0);
+        elections.began_election(at(2_250), 1, 0.0);
         elections.vote_ended(at(2_250), 1.0);
         assert_eq!(elections.due(), at(3_050));
         elections.leader_seen(at(3_050));
@@ -292,7 +292,7 @@ mod tests {
     #[test]
     fn candidate_waits_for_all_its_votes() {
         let mut elections = Elections::new(at(0), 0.0);
-        elections.stood(at(1_000), 2, 0.0);
+        elections.began_election(at(1_000), 2, 0.0);
         elections.vote_ended(at(1_010), 0.0);
         assert_eq!(elections.due(), at(11_000));
         assert!(!elections.support(at(2_000), request(1), 0.0));
@@ -326,7 +326,7 @@ mod tests {
     fn repeated_report_does_not_hasten_the_next_attempt() {
         let mut elections = Elections::new(at(0), 0.0);
         elections.leader_ended(at(10), 0);
-        elections.stood(at(300), 0, 0.0);
+        elections.began_election(at(300), 0, 0.0);
         elections.leader_ended(at(310), 0);
         assert_eq!(elections.due(), at(600));
     }

@@ -9,8 +9,8 @@
 //! | waits for a write that hangs; a leader also steps down | when the write has ended |
 //!
 //! A write hangs after 2 s, or after five times as long as the other voters need to sync and
-//! answer. So a cluster whose disks are all slow keeps its leader. A successor is in office about
-//! seven syncs and three round trips after the voters have noticed the vacancy.
+//! answer. So a cluster whose disks are all slow keeps its leader. Once the voters notice that
+//! there is no leader, electing a new one takes about seven syncs and three round trips.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -36,14 +36,14 @@ const VACANT_MAX: Duration = Duration::from_secs(5);
 
 /// The time in which a leader that has stepped down repeats its notice. A message that was still on
 /// its way undoes the notice.
-const TELLING: Duration = Duration::from_secs(1);
+const NOTICE_PERIOD: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct QuorumLeadership {
     has_resigned: bool,
     pause: Option<Pause>,
     hangs: bool,
-    tells_until: Monotonic,
+    notifies_until: Monotonic,
     /// The time at which each other voter last accepted this one as its leader or candidate.
     followed: BTreeMap<VoterId, Monotonic>,
     /// The times that each other voter took for its last two answers that needed a sync. The
@@ -82,13 +82,13 @@ impl QuorumLeadership {
         let running = self.pause.get_or_insert(Pause { began: now, until });
         running.until = running.until.max(until);
         if leads {
-            self.tells_until = now.plus(TELLING);
+            self.notifies_until = now.plus(NOTICE_PERIOD);
         }
     }
 
     /// Whether the other voters must be told that this one has stepped down.
-    pub(super) fn tells(&self, now: Monotonic) -> bool {
-        now < self.tells_until
+    pub(super) fn must_notify(&self, now: Monotonic) -> bool {
+        now < self.notifies_until
     }
 
     /// Ends the pause if it is over. `last_led` is the last sign of any leader.
@@ -141,7 +141,7 @@ impl QuorumLeadership {
     }
 
     /// Notes that this voter asks for votes.
-    pub(super) fn stood(&mut self) {
+    pub(super) fn began_election(&mut self) {
         self.silent_since = self.last_message;
         self.followed.clear();
         self.stored_in.clear();
@@ -174,7 +174,7 @@ mod tests {
     fn pause_lasts_while_another_voter_leads() {
         let mut leadership = QuorumLeadership::default();
         leadership.step_down(at(1_000), ms(30_000), true);
-        assert!(leadership.tells(at(1_999)) && !leadership.tells(at(2_000)));
+        assert!(leadership.must_notify(at(1_999)) && !leadership.must_notify(at(2_000)));
         leadership.review_pause(at(30_999), at(30_900));
         assert!(!leadership.may_lead());
         leadership.review_pause(at(31_000), at(30_900));
@@ -246,10 +246,10 @@ mod tests {
     fn only_a_silent_leader_has_a_silence() {
         let mut leadership = QuorumLeadership::default();
         leadership.leader_seen(at(1_000));
-        leadership.stood();
+        leadership.began_election();
         leadership.forget_leader();
         assert_eq!(leadership.leader_silence(at(2_500)), ms(1_500));
-        leadership.stood();
+        leadership.began_election();
         assert_eq!(leadership.leader_silence(at(9_000)), ms(0));
     }
 }

@@ -160,7 +160,7 @@ impl Worker {
         let CompactorOptions { interval, cores, .. } = self.options;
         let runs_max = self.table.directories().len().max(cores / CORES_PER_RUN).clamp(1, cores);
         let mut pause = interval;
-        while self.throttle.rest(pause, |pause| self.wait_for_round(pause)) {
+        while self.throttle.idle(pause, |pause| self.wait_for_round(pause)) {
             let began = self.clock.now();
             self.serve_asked();
             let mut due = self.due();

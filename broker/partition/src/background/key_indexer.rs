@@ -93,7 +93,7 @@ impl Rounds {
         }
         // The first round waits too, so that it does not compete with the start of the broker.
         let mut next = self.clock.now().plus(self.options.interval);
-        while self.rest_until(next).is_ok() {
+        while self.idle_until(next).is_ok() {
             next = self.clock.now().plus(self.options.interval);
             if self.round(next).is_err() {
                 return;
@@ -101,8 +101,8 @@ impl Rounds {
         }
     }
 
-    fn rest_until(&self, time: Monotonic) -> Result<(), StoppedByBroker> {
-        self.options.throttle.rest(time.since(self.clock.now()), |pause| self.signal.wait(pause))
+    fn idle_until(&self, time: Monotonic) -> Result<(), StoppedByBroker> {
+        self.options.throttle.idle(time.since(self.clock.now()), |pause| self.signal.wait(pause))
     }
 
     /// Works until no log has work left, or until a turn ends after `end`.

@@ -180,11 +180,11 @@ impl Regulation {
         let RegulatedWork { governor, throttle, .. } = &self.scrub;
         let checked = throttle.done_bytes();
         throttle.remove_done(checked);
-        let has_rested = throttle.take_rest();
+        let was_idle = throttle.take_was_idle();
         let shortfall = governor.backlog_bytes().saturating_add(due_bytes).saturating_sub(checked);
-        let backlog_bytes = if has_rested { 0 } else { shortfall };
+        let backlog_bytes = if was_idle { 0 } else { shortfall };
         let sample =
-            WorkSample { arrived_bytes: due_bytes, backlog_bytes, rewritten_bytes: 0, has_rested };
+            WorkSample { arrived_bytes: due_bytes, backlog_bytes, rewritten_bytes: 0, was_idle };
         self.scrub.apply(sample, now, &self.readiness);
     }
 }
@@ -208,9 +208,9 @@ impl RegulatedWork {
         now: Monotonic,
         readiness: &Readiness,
     ) {
-        let has_rested = self.throttle.take_rest();
+        let was_idle = self.throttle.take_was_idle();
         let rewritten_bytes = self.throttle.take_rewritten();
-        let sample = WorkSample { arrived_bytes, backlog_bytes, rewritten_bytes, has_rested };
+        let sample = WorkSample { arrived_bytes, backlog_bytes, rewritten_bytes, was_idle };
         self.apply(sample, now, readiness);
     }
 

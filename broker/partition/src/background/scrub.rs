@@ -133,15 +133,15 @@ impl Passes {
         let left = || self.options.interval.saturating_sub(self.clock.now().since(began));
         let mut pause = FIRST_PAUSE;
         while !unconfirmed.is_empty() && pause < left() {
-            self.rest(pause)?;
+            self.idle(pause)?;
             unconfirmed = self.ask_again(&unconfirmed, pause >= LOG_AFTER)?;
             pause = pause.saturating_mul(2).min(PAUSE_MAX);
         }
-        self.rest(left())
+        self.idle(left())
     }
 
-    fn rest(&self, duration: Duration) -> Result<(), StoppedByBroker> {
-        self.options.throttle.rest(duration, |pause| self.signal.wait(pause))
+    fn idle(&self, duration: Duration) -> Result<(), StoppedByBroker> {
+        self.options.throttle.idle(duration, |pause| self.signal.wait(pause))
     }
 
     /// Checks one log of a pass, unless it has gone, and moves the bookmark along.

@@ -9,7 +9,7 @@ use thalweg_runtime::Monotonic;
 use thalweg_safeguards::MutexExt;
 
 /// Time in which nothing was spent stays available for this long. So the time of the work itself
-/// counts towards its pause, but a rest allows no burst.
+/// counts towards its pause, but idle time allows no burst.
 const CREDIT_MAX: Duration = Duration::from_millis(250);
 
 /// One rate for all threads of a work.
@@ -19,9 +19,9 @@ pub struct Throttle {
     bytes_per_second: AtomicU64,
     /// The time at which the rate has paid for all spent bytes.
     paid_at: Mutex<Monotonic>,
-    is_resting: AtomicBool,
-    /// Whether a rest has ended since the regulator last asked.
-    has_rested: AtomicBool,
+    is_idle: AtomicBool,
+    /// Whether an idle time has ended since the regulator last asked.
+    was_idle: AtomicBool,
     /// The bytes of the backlog that are done, although the logs do not show that.
     done_bytes: AtomicU64,
     /// The old bytes that the work has processed again since the regulator last asked.
@@ -33,8 +33,8 @@ impl Throttle {
         Self {
             bytes_per_second: AtomicU64::new(bytes_per_second),
             paid_at: Mutex::new(Monotonic::ZERO),
-            is_resting: AtomicBool::new(false),
-            has_rested: AtomicBool::new(false),
+            is_idle: AtomicBool::new(false),
+            was_idle: AtomicBool::new(false),
             done_bytes: AtomicU64::new(0),
             rewritten_bytes: AtomicU64::new(0),
         }
@@ -62,19 +62,19 @@ impl Throttle {
     }
 
     /// Runs `wait`, during which the work has nothing to do for `duration`.
-    pub(crate) fn rest<T>(&self, duration: Duration, wait: impl FnOnce(Duration) -> T) -> T {
-        let rests = !duration.is_zero();
-        self.is_resting.store(rests, Ordering::SeqCst);
+    pub(crate) fn idle<T>(&self, duration: Duration, wait: impl FnOnce(Duration) -> T) -> T {
+        let is_idle = !duration.is_zero();
+        self.is_idle.store(is_idle, Ordering::SeqCst);
         let result = wait(duration);
-        self.has_rested.fetch_or(rests, Ordering::SeqCst);
-        self.is_resting.store(false, Ordering::SeqCst);
+        self.was_idle.fetch_or(is_idle, Ordering::SeqCst);
+        self.is_idle.store(false, Ordering::SeqCst);
         result
     }
 
-    /// Whether the work has rested since the last call.
-    pub(super) fn take_rest(&self) -> bool {
-        let is_resting = self.is_resting.load(Ordering::SeqCst);
-        self.has_rested.swap(false, Ordering::SeqCst) || is_resting
+    /// Whether the work was idle since the last call.
+    pub(super) fn take_was_idle(&self) -> bool {
+        let is_idle = self.is_idle.load(Ordering::SeqCst);
+        self.was_idle.swap(false, Ordering::SeqCst) || is_idle
     }
 
     pub(super) fn done_bytes(&self) -> u64 {
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn threads_share_the_rate_and_a_rest_allows_no_burst() {
+    fn threads_share_the_rate_and_idle_time_allows_no_burst() {
         let throttle = Throttle::new(1_000_000);
         let spend = |bytes, ms| throttle.spend(bytes, Monotonic::from_ms(ms)).as_millis();
         assert_eq!(spend(1_000_000, 60_000), 750);
@@ -115,10 +115,13 @@ mod tests {
     }
 
     #[test]
-    fn rest_is_seen_while_it_lasts_and_once_afterwards() {
+    fn idle_time_is_seen_while_it_lasts_and_once_afterwards() {
         let throttle = Throttle::new(1);
-        assert!(!throttle.rest(Duration::ZERO, |_| throttle.take_rest()) && !throttle.take_rest());
-        assert!(throttle.rest(Duration::from_secs(1), |_| throttle.take_rest()));
-        assert!(throttle.take_rest() && !throttle.take_rest());
+        assert!(
+            !throttle.idle(Duration::ZERO, |_| throttle.take_was_idle())
+                && !throttle.take_was_idle()
+        );
+        assert!(throttle.idle(Duration::from_secs(1), |_| throttle.take_was_idle()));
+        assert!(throttle.take_was_idle() && !throttle.take_was_idle());
     }
 }

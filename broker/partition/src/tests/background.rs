@@ -258,7 +258,7 @@ fn only_work_without_a_rest_is_reported() {
             broker.append(&log, 0..1, 70_000);
             broker.close_segment(&log);
             for (_, throttle) in works.iter().filter(|(work, _)| *work != stuck) {
-                throttle.rest(Duration::from_secs(1), drop);
+                throttle.idle(Duration::from_secs(1), drop);
             }
             broker.step_after(&mut regulation, 300);
         }

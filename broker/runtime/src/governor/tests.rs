@@ -45,7 +45,7 @@ impl Model {
                 arrived_bytes,
                 backlog_bytes: self.backlog_bytes,
                 rewritten_bytes,
-                has_rested: left == 0,
+                was_idle: left == 0,
             };
             self.governor.observe(sample, self.now);
             was_behind |= self.governor.is_behind();
@@ -79,7 +79,7 @@ fn old_backlog_neither_raises_the_rate_nor_warns() {
     let mut model = Model::new(BackgroundWork::KeyIndex, None, 1);
     model.backlog_bytes = 10_000_000 * MB;
     assert!(!model.run(600, 10 * MB));
-    assert!(model.backlog_bytes > 0, "the work has never rested");
+    assert!(model.backlog_bytes > 0, "the work was never idle");
     assert_eq!(model.governor.bytes_per_second(), 64 << 20);
 }
 

@@ -189,8 +189,8 @@ impl Uploads {
         let usual_age = self.options.delay + 2 * self.options.interval;
         let is_on_time = backlogs().all(|backlog| backlog.age <= usual_age);
         let backlog_bytes = backlogs().map(|backlog| backlog.bytes).sum();
-        let has_rested = std::mem::take(&mut self.was_idle) || is_on_time;
-        let sample = WorkSample { arrived_bytes, backlog_bytes, rewritten_bytes: 0, has_rested };
+        let was_idle = std::mem::take(&mut self.was_idle) || is_on_time;
+        let sample = WorkSample { arrived_bytes, backlog_bytes, rewritten_bytes: 0, was_idle };
         self.governor.observe(sample, now);
     }
 

@@ -109,7 +109,8 @@ impl<'a> Merge<'a> {
     /// Allows writes and joins again. If this fails, the brokers do so after 90 seconds.
     pub fn release(&self) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
-            // The release of no hold ends the lease, and returns the current hold.
+            // With the id 0, which no hold has, the step only ends the lease and returns the id of
+            // the current hold.
             if let Ok(hold @ 1..) = self.pair.step(MergeStep::Release, 0).await {
                 _ = self.pair.step(MergeStep::Release, hold).await;
             }
@@ -229,8 +230,9 @@ impl<'a> Merge<'a> {
     ) -> Result<Option<Offset>, Failure> {
         let newer = self.pair.log(self.pair.newer, partition);
         loop {
-            let MergeLog { last_stable, log_end, hold: obeyed, .. } = newer.describe().await?;
-            if obeyed == hold && hold != 0 && last_stable == log_end {
+            let MergeLog { last_stable, log_end, hold: applied_hold, .. } =
+                newer.describe().await?;
+            if applied_hold == hold && hold != 0 && last_stable == log_end {
                 return Ok(Some(log_end));
             }
             if Instant::now() >= deadline {

@@ -63,7 +63,7 @@ pub(super) fn list(
         name_of,
         topics: BTreeMap::new(),
         refusals: refusals_by_client(table, is_listed, now),
-        is_of_topic: wanted.is_some(),
+        has_topic_filter: wanted.is_some(),
         now,
     };
     let is_of_user = |client: &Arc<MeteredClient>| {
@@ -108,7 +108,7 @@ struct ClientListing<F> {
     topics: BTreeMap<TopicId, Option<TopicTrafficEntry>>,
     refusals: HashMap<Arc<ClientName>, Vec<ClientRefusalEntry>>,
     /// Whether the request names a topic.
-    is_of_topic: bool,
+    has_topic_filter: bool,
     now: Monotonic,
 }
 
@@ -125,7 +125,7 @@ impl<F: Fn(TopicId) -> Option<String>> ClientListing<F> {
         let shown = usage.topics().iter().filter(|used| self.add_traffic(used));
         let mut topics: Vec<TopicUsage> = shown.copied().collect();
         let refusals = self.refusals.remove(&client.name).unwrap_or_default();
-        if self.is_of_topic {
+        if self.has_topic_filter {
             let used = topics.first();
             if used.is_none() && refusals.is_empty() {
                 return None;

@@ -105,7 +105,7 @@ impl UsageCounters {
         &self.topics
     }
 
-    /// The entry of a topic that is used now. A new entry needs the consent of `has_room`.
+    /// The entry of a topic that is used now. Adds an entry only if `has_room` allows it.
     pub(super) fn use_topic(
         &mut self,
         topic: TopicId,
