@@ -57,9 +57,6 @@ struct Outgoing {
 
 /// Reads a response while it arrives in pieces.
 pub(crate) trait Watcher: Send {
-    /// Gets the version of the request before it is sent.
-    fn begin(&mut self, version: u16);
-
     /// Gets the part of the response that has arrived, and its total `length`, both without the
     /// length field. Returns false when it needs no more.
     fn see(&mut self, arrived: &[u8], length: usize) -> bool;
@@ -104,14 +101,11 @@ impl Connection {
         wait_max: Option<Duration>,
         timeout: Duration,
         answered: bool,
-        mut watcher: Option<Box<dyn Watcher>>,
+        watcher: Option<Box<dyn Watcher>>,
         permit: Option<OwnedSemaphorePermit>,
     ) -> Result<Pending, CallError> {
         let api = request.api().name();
-        let version = self.version(request.api(), request.version_min())?;
-        if let Some(watcher) = &mut watcher {
-            watcher.begin(version);
-        }
+        let version = self.version(request.api())?;
         // The ids stay odd when they wrap around, so that none is that of a login.
         let correlation = self.correlation.fetch_add(2, Ordering::Relaxed);
         let header = RequestHeader {
@@ -176,13 +170,13 @@ impl Connection {
         self.round_trip
     }
 
-    /// The highest version that both sides support, if it is at least `needed`.
-    fn version(&self, api: Api, needed: u16) -> Result<u16, CallError> {
+    /// The highest version that both sides support.
+    fn version(&self, api: Api) -> Result<u16, CallError> {
         let ours = api.range();
         let theirs = self.hello.apis.iter().find(|theirs| theirs.api == ours.api);
         let shared = theirs.and_then(|theirs| {
             let version = ours.version_max.min(theirs.version_max);
-            (version >= ours.version_min.max(theirs.version_min).max(needed)).then_some(version)
+            (version >= ours.version_min.max(theirs.version_min)).then_some(version)
         });
         let address = || self.address.to_string();
         shared.ok_or_else(|| CallError::Unsupported { address: address(), api: api.name() })

@@ -144,7 +144,7 @@ impl Pool {
                     let error = self.soften_refusal(address, error);
                     if was_suspect {
                         tracing::debug!(%error, "still no connection");
-                    } else if error.security_problem().is_some() {
+                    } else if error.final_refusal().is_some() {
                         tracing::warn!(%error, "no connection");
                     } else {
                         tracing::warn!(%error, "no connection; retrying as long as it is needed");
@@ -359,7 +359,14 @@ impl Pool {
         };
         match breaker.resting(now()) {
             None => Ok(()),
-            Some(_) if breaker.last().security_problem().is_some() => Err(breaker.last().clone()),
+            Some(_)
+                if matches!(
+                    breaker.last(),
+                    CallError::Security { .. } | CallError::BrokerTooOld { .. }
+                ) =>
+            {
+                Err(breaker.last().clone())
+            }
             Some(rest) => Err(CallError::Resting {
                 address: address.to_string(),
                 failures: breaker.failures(),

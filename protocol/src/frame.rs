@@ -330,10 +330,6 @@ pub enum WireProtocol {
     NotYet,
 }
 
-/// The former name of [`WireProtocol`].
-#[deprecated(note = "renamed to `WireProtocol`")]
-pub type Door = WireProtocol;
-
 impl WireProtocol {
     /// The maximum length of a first Kafka request, in bytes: 100 MiB, Kafka's own limit.
     const KAFKA_BYTES_MAX: u32 = 100 * 1024 * 1024;

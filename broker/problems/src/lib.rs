@@ -10,6 +10,6 @@ mod racks;
 mod readiness;
 
 pub use kind::ProblemKind;
-pub use problem::{CONSUMERS_GO_ON, Problem};
+pub use problem::Problem;
 pub use racks::Racks;
 pub use readiness::{ListedReason, Readiness};

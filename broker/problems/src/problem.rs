@@ -6,10 +6,6 @@ use thalweg_protocol::BrokerId;
 
 use super::kind::ProblemKind;
 
-/// Ends the reason of a full log directory that still stores the state of groups and queues. Tools
-/// recognize such a directory by these words.
-pub const CONSUMERS_GO_ON: &str = "groups and queues go on";
-
 /// Something that an operator should solve or know of.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {

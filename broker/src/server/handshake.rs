@@ -102,6 +102,7 @@ pub(super) async fn greet(
         if !channel.is_encrypted {
             check_plain(&mut stream, &first, listener).await?;
         }
+        check_release(&mut stream, &first, listener).await?;
         let First { handshake, purpose, client_name, client_version: version } = first;
         let name: String = client_name.chars().take(NAME_CHARS_MAX).collect();
         let tls = channel.is_encrypted;
@@ -141,6 +142,25 @@ async fn check_plain(
         send_failure(stream, correlation, failure, listener).await?;
     }
     Err(listener.tls.refuse(TlsFailure::PlainClient, reason))
+}
+
+/// Refuses our own client library up to release 0.5.0. It would take a request without a common
+/// version for a feature that the cluster lacks, and report an empty trash, for example.
+async fn check_release(
+    stream: &mut Stream,
+    first: &First,
+    listener: &ListenerContext,
+) -> Result<(), Closed> {
+    let release = first.client_version.strip_prefix("thalweg-client/0.");
+    let minor = release.and_then(|release| release.split('.').next()?.parse::<u32>().ok());
+    let (Some(correlation), Some(minor @ ..6)) = (first.handshake, minor) else { return Ok(()) };
+    let reason = format!(
+        "this client has release 0.{minor}, and the broker needs 0.6.0 or later: upgrade the \
+         `thalweg` program, or build with a newer `thalweg-client`"
+    );
+    let failure = Failure::new(ErrorCode::UnsupportedVersion, reason.clone());
+    send_failure(stream, correlation, failure, listener).await?;
+    Err(Closed::Protocol(Frontend::Native, reason))
 }
 
 /// Tells a native client why its connection is about to be closed.

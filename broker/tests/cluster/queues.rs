@@ -6,7 +6,7 @@ use thalweg_client::{
     Acknowledgement, BrokerId, Client, CommitError, CommitOffset, Delivery, LeaderChoice,
     LeaderEpoch, NewQueue, NewTopic, Offset, Record, StartAt, Verdict,
 };
-use thalweg_harness::raw::{Connection, native_frame};
+use thalweg_harness::raw::{Connection, newest_frame};
 use thalweg_harness::{CapturedLog, Gate, copy_folder, until, until_async};
 use thalweg_protocol::native::{FetchOffsetsRequest, FetchOffsetsResponse};
 use thalweg_protocol::{ErrorCode, MemberEpoch};
@@ -299,7 +299,7 @@ async fn start_in_a_mirror_gets_no_epoch() {
         topics: None,
     };
     let mut raw = Connection::greeted(&cluster.address(1).to_string()).await;
-    raw.send(&native_frame(1, &request)).await;
+    raw.send(&newest_frame(&request)).await;
     let (_, response) = raw.answer::<FetchOffsetsResponse>().await.unwrap();
     let start = &response.unwrap().topics[0].partitions[0];
     assert_eq!((start.offset, start.leader_epoch), (Offset::new(1), LeaderEpoch::UNCHECKED));

@@ -1,7 +1,7 @@
 //! The measured requests of both protocols. They are encoded once, and sent repeatedly.
 
 use bytes::Bytes;
-use thalweg_harness::raw::{greeting, native_frame};
+use thalweg_harness::raw::{greeting, newest_frame};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::frame::{decode_body, decode_response_header};
 use thalweg_protocol::kafka;
@@ -32,7 +32,7 @@ pub struct Native(pub TopicId);
 pub struct Kafka(pub &'static str);
 
 fn frame<R: Request>(body: &R) -> Frame {
-    native_frame(0, body).concat()
+    newest_frame(body).concat()
 }
 
 impl MeasuredRequests for Native {

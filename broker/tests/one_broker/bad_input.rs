@@ -7,9 +7,9 @@ use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::codec::Chunks;
 use thalweg_protocol::frame::{decode_response_header, request_frame};
 use thalweg_protocol::native::{
-    Acks, Api, ApiError, FetchPartition, FetchRequest, FetchTopic, HandshakeResponse,
-    InitProducerRequest, InitProducerResponse, PREFACE, ProducePartition, ProduceRequest,
-    ProduceResponse, ProduceTopic, Purpose, Request, RequestHeader,
+    Acks, Api, ApiError, FetchPartition, FetchRequest, FetchTopic, HandshakeRequest,
+    HandshakeResponse, InitProducerRequest, InitProducerResponse, PREFACE, ProducePartition,
+    ProduceRequest, ProduceResponse, ProduceTopic, Purpose, Request, RequestHeader,
 };
 use thalweg_protocol::{
     ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
@@ -18,7 +18,7 @@ use thalweg_protocol::{
 use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, within};
 
 pub fn request<R: Request>(correlation: u32, body: &R) -> Chunks {
-    request_frame(&header(R::API.number(), 0, correlation), body)
+    request_frame(&header(R::API.number(), R::API.range().version_max, correlation), body)
 }
 
 fn header(api: u16, version: u16, correlation: u32) -> RequestHeader {
@@ -56,7 +56,7 @@ pub fn long_poll_of(
         isolation: Isolation::ReadCommitted,
     };
     // Set no client deadline, because the broker's default exceeds the wait.
-    let header = native_header(Api::Fetch.number(), 0, correlation);
+    let header = native_header(Api::Fetch.number(), Api::Fetch.range().version_max, correlation);
     request_frame(&header, &fetch)
 }
 
@@ -121,6 +121,24 @@ async fn requests_before_the_handshake_are_refused() {
 }
 
 #[tokio::test]
+async fn own_client_before_0_6_is_refused() {
+    let fixture = Fixture::start();
+    for (release, is_refused) in [("0.5.0", true), ("0.6.0", false), ("0.10.0", false)] {
+        let client_version = format!("thalweg-client/{release}");
+        let mut raw = Connection::connect(&fixture.address()).await;
+        raw.write(&PREFACE).await.unwrap();
+        let request = HandshakeRequest { client_version, ..handshake(Purpose::Data) };
+        let refusal = raw.native(&request).await.err();
+        assert_eq!(refusal.is_some(), is_refused, "{release}: {refusal:?}");
+        if let Some(error) = refusal {
+            assert_eq!(error.code, ErrorCode::UnsupportedVersion);
+            assert!(error.message.contains("0.6.0 or later: upgrade"), "{error}");
+            raw.closed().await;
+        }
+    }
+}
+
+#[tokio::test]
 async fn unknown_requests_get_typed_errors() {
     let fixture = Fixture::start();
     let mut raw = Connection::greeted(&fixture.address()).await;
@@ -128,7 +146,11 @@ async fn unknown_requests_get_typed_errors() {
     let cases = [
         (header(999, 0, 2), ErrorCode::UnsupportedVersion),
         (header(Api::Produce.number(), 77, 3), ErrorCode::UnsupportedVersion),
-        (header(Api::Fetch.number(), 0, 4), ErrorCode::MalformedRequest),
+        (header(Api::Produce.number(), 0, 6), ErrorCode::UnsupportedVersion),
+        (
+            header(Api::Fetch.number(), Api::Fetch.range().version_max, 4),
+            ErrorCode::MalformedRequest,
+        ),
         (header(Api::Handshake.number(), 0, 5), ErrorCode::InvalidRequest),
     ];
     for (header, expected) in cases {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use thalweg_client::{Client, ClientQuery, ListedClient, NewTopic, Record, StartAt};
 use thalweg_config::{AccessMode, TlsMode};
-use thalweg_harness::raw::{Connection, kafka_frame, native_frame};
+use thalweg_harness::raw::{Connection, kafka_frame, newest_frame};
 use thalweg_harness::{until_async, within};
 use thalweg_protocol::access::{
     Acl, Operation, Pattern, Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
@@ -139,10 +139,11 @@ impl Session {
                 let partitions =
                     vec![native::ProducePartition { partition: PARTITION, leader_epoch, records }];
                 let topics = vec![native::ProduceTopic { topic: self.topic, partitions }];
-                native_frame(
-                    0,
-                    &native::ProduceRequest { acks: Acks::All, topics, transactional_id: None },
-                )
+                newest_frame(&native::ProduceRequest {
+                    acks: Acks::All,
+                    topics,
+                    transactional_id: None,
+                })
             }
             Protocol::Kafka => {
                 let partition_data =
@@ -217,7 +218,7 @@ impl Session {
                     topics,
                     isolation: Isolation::ReadCommitted,
                 };
-                let frame = self.caller.exchange(&native_frame(0, &request)).await;
+                let frame = self.caller.exchange(&newest_frame(&request)).await;
                 let (response, is_throttled) = decode_native::<native::FetchResponse>(frame);
                 let partition = &response.topics[0].partitions[0];
                 assert_eq!(partition.error, None);
@@ -264,7 +265,7 @@ impl Session {
             bytes_max: u32::MAX,
             filter: RecordFilter::new().contains("absent"),
         };
-        let frame = self.caller.exchange(&native_frame(0, &request)).await;
+        let frame = self.caller.exchange(&newest_frame(&request)).await;
         let (response, is_throttled) = decode_native::<native::FindRecordsResponse>(frame);
         assert_eq!(response.hits.len(), 0);
         (response.resume.get(), is_throttled)
@@ -273,9 +274,9 @@ impl Session {
 
 /// A response, and whether it has a throttle time.
 fn decode_native<T: Wire>(frame: Bytes) -> (T, bool) {
-    let (header, body) = decode_response_header(frame).unwrap();
+    let (header, mut body) = decode_response_header(frame).unwrap();
     assert_eq!(header.error, None);
-    (T::decode(&mut body.in_version(0), "response").unwrap(), header.throttle_ms > 0)
+    (T::decode(&mut body, "response").unwrap(), header.throttle_ms > 0)
 }
 
 #[tokio::test]

@@ -35,7 +35,7 @@ fn fetch(correlation: u32, topic: TopicId) -> Chunks {
     let bytes_max = partition.bytes_max;
     let topics = vec![FetchTopic { topic, partitions: vec![partition] }];
     request_frame(
-        &native_header(Api::Fetch.number(), 0, correlation),
+        &native_header(Api::Fetch.number(), Api::Fetch.range().version_max, correlation),
         &FetchRequest {
             wait_ms_max: 0,
             bytes_min: 1,

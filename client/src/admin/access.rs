@@ -62,7 +62,7 @@ pub struct AccessListing {
     /// All ACLs.
     pub acls: Vec<Acl>,
     /// The names whose ACLs apply to this client, besides `*`: its user, and the groups of its
-    /// token. Empty if the broker runs release 0.5 or earlier.
+    /// token.
     pub caller: Vec<String>,
 }
 
@@ -77,9 +77,6 @@ pub struct BrokerSecurity {
     /// Its response, or the reason why there is none.
     pub status: Result<SecurityStatusResponse, CallError>,
 }
-
-/// Brokers that support this metadata version know the groups of tokens.
-const GROUPS_SINCE: u16 = 5;
 
 impl Admin {
     /// The users that have a password. Users of certificates and tokens appear only in ACLs.
@@ -142,25 +139,7 @@ impl Admin {
         host: Option<IpAddr>,
     ) -> Result<ExplainAccessResponse, AdminError> {
         let operation_name = "check a right";
-        // The groups travel as further lines of the field `user`. An earlier release would take all
-        // lines for the name of one user.
-        if !groups.is_empty()
-            && let Some(older) = self
-                .describe_cluster()
-                .await?
-                .brokers
-                .iter()
-                .find(|broker| broker.metadata_version_max < GROUPS_SINCE)
-        {
-            return Err(AdminError::Refused {
-                operation: operation_name.to_owned(),
-                code: ErrorCode::UnsupportedVersion,
-                message: format!(
-                    "broker {} runs a release that knows no groups of tokens; upgrade it",
-                    older.id
-                ),
-            });
-        }
+        // The groups travel as further lines of the field `user`.
         let mut lines = vec![user.to_owned()];
         lines.extend(groups.iter().map(|group| format!("{TOKEN_GROUP_PREFIX}{group}")));
         let user = lines.join("\n");

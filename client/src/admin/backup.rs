@@ -12,7 +12,7 @@ use thalweg_protocol::{
 };
 
 use super::{Admin, name};
-use crate::error::{AdminError, CallError};
+use crate::error::AdminError;
 use crate::metadata::CachedTopic;
 use crate::router::{TargetBroker, only};
 
@@ -87,8 +87,7 @@ impl Admin {
     }
 
     /// All users with the keys of their passwords, and all ACLs and quotas, in the form in which
-    /// brokers store them. Only for `admin` and super users. Returns `None` if access is open, or
-    /// if the broker's release has no users.
+    /// brokers store them. Only for `admin` and super users. Returns `None` if access is open.
     pub async fn export_access(&self) -> Result<Option<Secret>, AdminError> {
         let operation = "copy users, ACLs and quotas";
         let request = ExportAccessRequest {};
@@ -96,7 +95,6 @@ impl Admin {
             self.router
                 .ask_cluster(operation, TargetBroker::Controller, &request, |it, _| Ok(it.records));
         match asked.await {
-            Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => Ok(None),
             Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Ok(None),
             exported => exported.map(Some),
         }

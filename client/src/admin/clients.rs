@@ -8,7 +8,7 @@ use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{ClientCounts, ClientEntry, ClientRefusalEntry, ListClientsRequest};
 
 use super::Admin;
-use crate::error::{AdminError, CallError};
+use crate::error::AdminError;
 
 /// The clients to list; by default all.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,8 +35,6 @@ pub struct ClientListing {
     pub topics: BTreeMap<String, ClientUsage>,
     /// The brokers that have not responded.
     pub silent: Vec<BrokerId>,
-    /// The brokers that run release 0.5.0 or an earlier release, and cannot list their clients.
-    pub unsupported: Vec<BrokerId>,
 }
 
 /// All connections with the same user, client id, address and library. A client chooses its id and
@@ -254,7 +252,6 @@ impl Admin {
                         });
                     }
                 }
-                Err(CallError::Unsupported { .. }) => listing.unsupported.push(broker),
                 Err(_) => listing.silent.push(broker),
             }
         }

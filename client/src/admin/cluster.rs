@@ -26,8 +26,8 @@ pub enum LeaderChoice {
     /// The first replica in the partition's list that has all committed records.
     #[default]
     Preferred,
-    /// This broker, if it has all committed records. From metadata version 4 on it also becomes the
-    /// preferred leader, and the partition is pinned, so that the balancer keeps it.
+    /// This broker, if it has all committed records. It also becomes the preferred leader,
+    /// and the partition is pinned, so that the balancer keeps it.
     Broker(BrokerId),
     /// This broker, even if it lacks acknowledged records, which are lost then. Only for a
     /// partition without a leader.

@@ -63,7 +63,7 @@ pub struct TopicSpace {
 
 impl Admin {
     /// The size and the growth of the topics on each disk of a broker from [`Admin::survey`]. That
-    /// broker is asked once, for at most two seconds. Brokers up to 0.5.0 cannot answer.
+    /// broker is asked once, for at most two seconds.
     pub async fn disk_contents(
         &self,
         broker: &DescribedBroker,

@@ -22,12 +22,12 @@ pub struct GroupDetails {
     /// The number of its topics that are left out, because the user may not describe them.
     pub hidden_topics: u32,
     /// The topics that the group has left. `group` has their offsets until they expire; leave them
-    /// out of its lag. Brokers up to release 0.4 name none.
+    /// out of its lag.
     pub former_topics: Vec<TopicId>,
     /// The time for which the group has had neither a member nor a commit; `None` if its
-    /// coordinator does not trust its clock, or is of release 0.4 or earlier.
+    /// coordinator does not trust its clock.
     pub unused_for: Option<Duration>,
-    /// How the group reads; `None` if its coordinator is of release 0.5 or earlier.
+    /// How the group reads; `None` for a group with an error.
     pub progress: Option<GroupProgress>,
 }
 

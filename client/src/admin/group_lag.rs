@@ -74,7 +74,7 @@ impl Admin {
             let records_ends = self.ends(&partitions, latest, committed, true).await;
             let stable_end = |at @ (topic, partition): (TopicId, PartitionIndex)| {
                 let last_stable = *last_stable.get(&at)?;
-                // A broker of release 0.2.0 returns the end of all records.
+                // The transaction may have ended between the two questions.
                 let records_end = last_stable.min(*records_ends.get(&at)?);
                 Some(StableEnd { topic, partition, last_stable, records_end })
             };

@@ -30,8 +30,7 @@ pub struct InvalidRecords {
     pub is_refused: bool,
     /// The number of records. A record counts again when it is sent again.
     pub records: u64,
-    /// The number of all records in their batches, which a refusal fails as a whole. A broker of
-    /// release 0.5.0 counts only the invalid records.
+    /// The number of all records in their batches, which a refusal fails as a whole.
     pub batch_records: u64,
     /// The time of the last record.
     pub last_seen: TimestampMs,
@@ -42,8 +41,7 @@ pub struct InvalidRecords {
 impl Admin {
     /// The invalid records of this topic, or of all topics that the user may describe; the newest
     /// first. A broker remembers a client for a day after its last invalid record, but not across
-    /// a restart. Leaves out the brokers that do not respond, or that run release 0.4.0 or an
-    /// earlier release.
+    /// a restart. Leaves out the brokers that do not respond.
     pub async fn invalid_records(
         &self,
         topic: Option<&str>,

@@ -174,7 +174,7 @@ impl LetterRef {
     }
 }
 
-/// The single jobs of queues. These calls need metadata version 6.
+/// The single jobs of queues.
 impl Admin {
     /// Lists unfinished jobs of a queue in one partition.
     pub async fn list_jobs(

@@ -22,7 +22,7 @@ pub struct LostLocks {
 
 impl Admin {
     /// The lost locks of those of these queues that have any. Leaves out the brokers that do not
-    /// respond, or that run release 0.4.0 or an earlier release.
+    /// respond.
     pub async fn lost_locks(
         &self,
         queues: Vec<String>,

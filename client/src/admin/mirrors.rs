@@ -94,7 +94,7 @@ pub struct MirrorEnds {
     /// In a tiered topic, the bytes below the last stable offset that may not leave the disk yet.
     pub unsaved_bytes: u64,
     /// Whether a promotion would append a control record, the seal, because the source had
-    /// idempotent producers. `None` if the broker is of release 0.5.0 or older.
+    /// idempotent producers.
     pub needs_seal: Option<bool>,
 }
 

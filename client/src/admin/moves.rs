@@ -1,6 +1,4 @@
 //! Moves of replicas, drains of brokers, and the cluster's settings, which steer the balancer.
-//!
-//! All changes need metadata version 4.
 
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{

@@ -3,21 +3,19 @@
 //! A broker is *unwell* if the cluster lists it as fenced, stopping or sick (it runs, but others
 //! take over its duties). Such a broker may be silent, or answer with outdated metadata. So
 //! [`Admin::survey`] takes the newest description, and waits only briefly for brokers that it shows
-//! as unwell. Its result then serves the questions about the cluster's problems and the brokers'
-//! settings.
+//! as unwell. Its result then serves the questions about the cluster's problems.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{
     AppliedSetting, BrokerSettingsRequest, BrokerSettingsResponse, CheckClusterRequest,
-    CheckClusterResponse, DescribeClusterRequest, DescribeClusterResponse, DescribeTopicsRequest,
-    DescribedBroker, DescribedConfig, DiagnosticsRequest, DiagnosticsResponse, Finding,
-    ListProblemsRequest, ListedProblem, Request,
+    CheckClusterResponse, DescribeClusterRequest, DescribeClusterResponse, DescribedBroker,
+    DiagnosticsRequest, DiagnosticsResponse, ListProblemsRequest, ListedProblem, Request,
 };
 use tokio::time::timeout_at;
 
@@ -69,9 +67,6 @@ struct Answer {
     clock: Option<BrokerClock>,
 }
 
-/// Brokers that support this metadata version know `ListProblemsRequest`.
-const LISTED_SINCE: u16 = 6;
-
 /// The result of a check of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -79,12 +74,11 @@ pub struct ClusterProblems {
     /// The problems, and then the warnings.
     pub problems: Vec<ClusterProblem>,
     /// The number of mirrors, including those that the user may not see. The brokers do not check
-    /// their copiers. `None` from brokers up to 0.3.0.
-    pub mirrors: Option<u32>,
+    /// their copiers.
+    pub mirrors: u32,
 }
 
-/// Something that an operator should solve or know of. Brokers up to 0.3.0 report no broker, remedy
-/// or topics.
+/// Something that an operator should solve or know of.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClusterProblem {
@@ -97,7 +91,7 @@ pub struct ClusterProblem {
     /// A message for people.
     pub message: String,
     /// The steps that solve the problem.
-    pub remedy: Option<String>,
+    pub remedy: String,
     /// Up to 1,000 of the affected topics that the user may describe.
     pub topics: Vec<String>,
 }
@@ -110,58 +104,15 @@ impl ClusterSurvey {
         admin.router.ask_cluster("check the cluster", admin.any(), &request, |it, _| Ok(it)).await
     }
 
-    /// The settings of these topics as each broker applies them, in the order of `topics`. Leaves
-    /// out a broker that does not describe all of them within two seconds.
-    pub async fn topic_settings(
-        &self,
-        topics: &[String],
-    ) -> BTreeMap<BrokerId, Vec<Vec<DescribedConfig>>> {
-        let request = DescribeTopicsRequest { names: Some(topics.to_vec()) };
-        let answering = self.cluster.brokers.iter().filter(|it| !self.silent.contains(&it.id));
-        let asked = answering.map(|broker| self.ask_settings(broker, &request));
-        join_all(asked.collect::<Vec<_>>()).await.into_iter().flatten().collect()
-    }
-
-    async fn ask_settings(
-        &self,
-        broker: &DescribedBroker,
-        request: &DescribeTopicsRequest,
-    ) -> Option<(BrokerId, Vec<Vec<DescribedConfig>>)> {
-        let pool = self.admin.router.pool();
-        let address = address(&broker.host, broker.port);
-        let topics = pool.call_within(&address, request, ANSWER_MAX).await.ok()?.topics;
-        let settings =
-            topics.into_iter().map(|topic| topic.error.is_none().then_some(topic.configs));
-        Some((broker.id, settings.collect::<Option<_>>()?))
-    }
-
     /// Like [`Self::check`], with the remedy, the broker and the topics of each finding.
     pub async fn problems(&self, stop: Option<BrokerId>) -> Result<ClusterProblems, AdminError> {
-        let addresses = self.addresses_that_list();
-        if !addresses.is_empty() {
-            let admin = self.admin.among(addresses);
-            let request = ListProblemsRequest { stop };
-            let accept = |response, _| Ok(response);
-            match admin.router.ask_cluster("check the cluster", admin.any(), &request, accept).await
-            {
-                Ok(response) => {
-                    let problems = response.problems.into_iter().map(listed).collect();
-                    return Ok(ClusterProblems { problems, mirrors: Some(response.mirrors) });
-                }
-                Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {}
-                Err(error) => return Err(error),
-            }
-        }
-        self.check(stop).await.map(of_older_release)
-    }
-
-    /// Leaves out older brokers, which would not ask the other brokers for their problems.
-    fn addresses_that_list(&self) -> Vec<Arc<str>> {
-        let older =
-            self.cluster.brokers.iter().filter(|broker| broker.metadata_version_max < LISTED_SINCE);
-        let older: Vec<_> = older.map(|broker| address(&broker.host, broker.port)).collect();
-        let answering = self.admin.among.as_deref().unwrap_or_default();
-        answering.iter().filter(|address| !older.contains(address)).cloned().collect()
+        let admin = &self.admin;
+        let request = ListProblemsRequest { stop };
+        let accept = |response, _| Ok(response);
+        let response =
+            admin.router.ask_cluster("check the cluster", admin.any(), &request, accept).await?;
+        let problems = response.problems.into_iter().map(listed).collect();
+        Ok(ClusterProblems { problems, mirrors: response.mirrors })
     }
 }
 
@@ -222,14 +173,11 @@ impl Admin {
                     continue;
                 };
                 take_own_figures(broker, &answer.cluster);
-                // Older releases do not tell whether their metadata is current, and cannot check
-                // the cluster.
-                let is_older_release = answer.cluster.metadata_version == 0;
-                let is_outdated = is_any_current && !answer.cluster.is_current && !is_older_release;
+                let is_outdated = is_any_current && !answer.cluster.is_current;
                 if broker.leaders == 0 && (is_outdated || is_unwell(broker)) {
                     self.router.pool().suspect(&answer.address);
                 } else {
-                    let rank = (is_outdated, is_older_release, is_unwell(broker));
+                    let rank = (is_outdated, is_unwell(broker));
                     useful.push((rank, Arc::clone(&answer.address)));
                 }
             }
@@ -332,7 +280,6 @@ impl Admin {
 
     /// The machine and the metrics of a broker from [`Admin::survey`], which is asked once. Needs
     /// the right to alter the cluster, because the metrics name all topics, groups and users.
-    /// Brokers up to 0.5.0 cannot answer.
     pub async fn broker_diagnostics(
         &self,
         broker: &DescribedBroker,
@@ -378,21 +325,8 @@ fn is_unwell(broker: &DescribedBroker) -> bool {
 }
 
 /// Orders descriptions from the oldest to the newest.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Recency {
-    is_current: bool,
-    /// Older releases report no index; their controller is taken to know best.
-    is_from_older_controller: bool,
-    metadata_index: u64,
-}
-
-fn recency(cluster: &DescribeClusterResponse) -> Recency {
-    let is_controller = responder(cluster) == Some(cluster.controller);
-    Recency {
-        is_current: cluster.is_current,
-        is_from_older_controller: is_controller && cluster.metadata_version == 0,
-        metadata_index: cluster.metadata_index,
-    }
+const fn recency(cluster: &DescribeClusterResponse) -> (bool, u64) {
+    (cluster.is_current, cluster.metadata_index)
 }
 
 /// The longest time for which any broker has seen this start of `broker` fenced. Brokers that
@@ -415,19 +349,5 @@ fn take_own_figures(broker: &mut DescribedBroker, its_view: &DescribeClusterResp
 
 fn listed(problem: ListedProblem) -> ClusterProblem {
     let ListedProblem { code, is_warning, broker, message, remedy, topics } = problem;
-    ClusterProblem { code, is_warning, broker, message, remedy: Some(remedy), topics }
-}
-
-fn of_older_release(check: CheckClusterResponse) -> ClusterProblems {
-    let brief = |Finding { code, message }, is_warning| ClusterProblem {
-        code,
-        is_warning,
-        broker: None,
-        message,
-        remedy: None,
-        topics: Vec::new(),
-    };
-    let problems = check.problems.into_iter().map(|finding| brief(finding, false));
-    let warnings = check.warnings.into_iter().map(|finding| brief(finding, true));
-    ClusterProblems { problems: problems.chain(warnings).collect(), mirrors: None }
+    ClusterProblem { code, is_warning, broker, message, remedy, topics }
 }

@@ -192,8 +192,6 @@ impl AttachRemote {
 
     /// Whether the disks may lose records whose objects the broker has not read within one request.
     /// A damaged object may then lose its last good copy. By default the call reads them all.
-    ///
-    /// Brokers of release 0.4.0 ignore this option, and accept that with [`Self::discard_local`].
     pub const fn accept_unread(mut self, accept_unread: bool) -> Self {
         self.accept_unread = accept_unread;
         self

@@ -129,7 +129,7 @@ impl AlterTopic {
     }
 
     /// Lets the number of replicas grow with the cluster, as for a topic that was created without a
-    /// replication factor. Needs metadata version 4.
+    /// replication factor.
     pub const fn automatic_replication_factor(self) -> Self {
         self.replication_factor(thalweg_protocol::native::AlterTopic::AUTOMATIC_FACTOR)
     }

@@ -30,7 +30,6 @@ pub struct TopicLimits {
 
 impl Admin {
     /// The limits of a topic, which need not exist. Needs only the right to describe that topic.
-    /// Brokers of release 0.5.0 and of earlier releases do not support this.
     pub async fn topic_limits(&self, topic: &str) -> Result<TopicLimits, AdminError> {
         let request = DescribeTopicLimitsRequest { topic: topic.to_owned() };
         let pairs = |entries: Vec<ConfigEntry>| -> Vec<(String, String)> {

@@ -47,7 +47,7 @@ impl Admin {
                 self.router.ask_every_broker("list transactions", self.any(), &request, lacks);
             let mut transactions = Vec::new();
             let mut missing = Vec::new();
-            for answer in asked.await.map_err(AdminError::without_transactions)? {
+            for answer in asked.await? {
                 transactions.extend(answer.transactions);
                 missing.extend(answer.missing);
             }
@@ -118,6 +118,6 @@ impl Admin {
         let mut link = CoordinatorLink::default();
         let accept = |response, _| Ok(response);
         let asked = self.router.ask_coordinator_over(&mut link, operation, key, request, accept);
-        asked.await.map_err(AdminError::without_transactions)
+        asked.await
     }
 }

@@ -11,7 +11,7 @@ use thalweg_protocol::native::{
 use thalweg_protocol::{ErrorCode, TimestampMs, TopicId};
 
 use super::{Admin, refused};
-use crate::error::{AdminError, CallError};
+use crate::error::AdminError;
 use crate::router::TargetBroker;
 
 /// The deletion of a topic, for [`Admin::delete_topic_with`].
@@ -48,8 +48,7 @@ impl DeleteTopic {
 pub struct DeletedTopic {
     /// The time until which the topic can be restored; `None` if the deletion is final.
     pub expiry: Option<TimestampMs>,
-    /// Whether the deletion is final only because a disk needs the space. Brokers of release 0.5.0
-    /// do not tell that in a validation.
+    /// Whether the deletion is final only because a disk needs the space.
     pub is_space_needed: bool,
     /// Whether the user lacks the right to restore the topic.
     pub is_restore_denied: bool,
@@ -160,15 +159,6 @@ impl Admin {
                         ..DeletedTopic::FINAL
                     })
                 }
-                // Release 0.4.0 and earlier releases have no trash.
-                Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {
-                    if request.validate_only {
-                        self.describe_topic_metadata(name).await?;
-                    } else {
-                        self.delete_topic(name).await?;
-                    }
-                    Ok(DeletedTopic::FINAL)
-                }
                 Err(error) => Err(error),
             }
         })
@@ -207,8 +197,6 @@ impl Admin {
             for (_, answer) in self.ask_all(&ListTrashRequest { assumed }).await? {
                 match answer {
                     Ok(list) => lists.push(list),
-                    // Release 0.4.0 and earlier releases have no trash.
-                    Err(CallError::Unsupported { .. }) => {}
                     Err(error) => failure = Some(error),
                 }
             }

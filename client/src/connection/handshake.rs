@@ -7,7 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::time::Duration;
 
 use thalweg_protocol::ErrorCode;
-use thalweg_protocol::native::{HandshakeRequest, HandshakeResponse, PREFACE, Purpose};
+use thalweg_protocol::native::{
+    Api, ApiRange, HandshakeRequest, HandshakeResponse, PREFACE, Purpose,
+};
 use thalweg_tls::{Stream, connect_first};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::sync::{Semaphore, mpsc};
@@ -128,8 +130,21 @@ async fn shake_hands(
     match header.error {
         Some(error) if error.code == ErrorCode::TlsRequired => Err(opening.tls_required()),
         Some(error) => Err(opening.failed(format!("{error} ({})", error.code))),
-        None => opening.decode(body),
+        None => opening.decode(body).and_then(|hello| check_release(opening.address, hello)),
     }
+}
+
+/// Refuses a broker that offers a request only in versions that this client has dropped.
+fn check_release(address: &str, hello: HandshakeResponse) -> Result<HandshakeResponse, CallError> {
+    let is_dropped = |offered: &ApiRange| {
+        let api = Api::from_number(offered.api);
+        api.is_some_and(|api| offered.version_max < api.range().version_min)
+    };
+    if hello.apis.iter().any(is_dropped) {
+        let release = hello.broker_version;
+        return Err(CallError::BrokerTooOld { address: address.to_owned(), release });
+    }
+    Ok(hello)
 }
 
 fn start(

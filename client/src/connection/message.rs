@@ -17,9 +17,6 @@ use crate::error::CallError;
 pub(crate) trait AnyRequest: Send + Sync {
     fn api(&self) -> Api;
 
-    /// The lowest version in which the request keeps its meaning.
-    fn version_min(&self) -> u16;
-
     fn frame(&self, header: &RequestHeader) -> Chunks;
 
     /// The result holds the [`Request::Response`] of this request.
@@ -29,10 +26,6 @@ pub(crate) trait AnyRequest: Send + Sync {
 impl<R: Request + Sync> AnyRequest for R {
     fn api(&self) -> Api {
         R::API
-    }
-
-    fn version_min(&self) -> u16 {
-        self.version_needed()
     }
 
     fn frame(&self, header: &RequestHeader) -> Chunks {

@@ -43,11 +43,9 @@ async fn ask(connection: &Connection, held: &mut TestPeer) -> (u16, KeyPartition
 
 #[tokio::test]
 async fn highest_common_version_is_used() {
-    for (version_min, version_max, expected) in [
-        (0, 0, (0, KeyPartitioning::Murmur2Modulo)),
-        (0, 1, (1, KeyPartitioning::Unknown(9))),
-        (1, 7, (1, KeyPartitioning::Unknown(9))),
-    ] {
+    for (version_min, version_max, expected) in
+        [(0, 1, (1, KeyPartitioning::Unknown(9))), (1, 7, (1, KeyPartitioning::Unknown(9)))]
+    {
         let (connection, mut held) = connection(version_min, version_max);
         let spoken = ask(&connection, &mut held).await;
         assert_eq!(spoken, expected, "{version_min} to {version_max}");

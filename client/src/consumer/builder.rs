@@ -197,12 +197,6 @@ impl ConsumerBuilder {
         self
     }
 
-    /// The former name of [`Self::uncompressed_bytes_max`].
-    #[deprecated(note = "renamed to `uncompressed_bytes_max`")]
-    pub const fn inflated_bytes_max(self, bytes: usize) -> Self {
-        self.uncompressed_bytes_max(bytes)
-    }
-
     /// Sets the reaction if the log does not hold the next offset to read. The default is
     /// [`OnOutOfRange::Nearest`] in a group and [`OnOutOfRange::Fail`] without one.
     pub const fn on_out_of_range(mut self, policy: OnOutOfRange) -> Self {

@@ -49,19 +49,6 @@ impl AdminError {
         Self::Unreachable { operation, attempts, waited_ms, last }
     }
 
-    /// Explains a request about transactions that the broker does not know.
-    pub(crate) fn without_transactions(self) -> Self {
-        let Self::Unreachable { operation, last: CallError::Unsupported { address, .. }, .. } =
-            &self
-        else {
-            return self;
-        };
-        let message = format!(
-            "the broker at {address} runs a release without transactions: upgrade all brokers"
-        );
-        Self::Refused { operation: operation.clone(), code: ErrorCode::UnsupportedVersion, message }
-    }
-
     /// The broker's error code, if a broker refused the operation.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {

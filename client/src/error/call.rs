@@ -52,6 +52,17 @@ pub enum CallError {
         /// The cause, as a sentence that names the broker.
         reason: String,
     },
+    /// The broker runs a release before 0.6.0. Operations report it as a refusal with
+    /// [`ErrorCode::UnsupportedVersion`].
+    #[error(
+        "the broker at {address} runs release {release}, and this client needs 0.6.0 or later: upgrade the broker, or use a client of its release"
+    )]
+    BrokerTooOld {
+        /// The broker's address.
+        address: String,
+        /// The release that it runs.
+        release: String,
+    },
     /// Client and broker support no common version of the request.
     #[error(
         "{address} and this client have no common version of request {api}: update the older one"
@@ -196,6 +207,7 @@ impl CallError {
             }
             Self::Refused { error, .. } => error.code.retry(),
             Self::Security { .. }
+            | Self::BrokerTooOld { .. }
             | Self::Unsupported { .. }
             | Self::TooLarge { .. }
             | Self::Closed => Retry::Never,
@@ -208,6 +220,7 @@ impl CallError {
         match self {
             Self::Refused { error, .. } => Some(error.code),
             Self::Security { .. } => Some(ErrorCode::AuthenticationFailed),
+            Self::BrokerTooOld { .. } => Some(ErrorCode::UnsupportedVersion),
             _ => None,
         }
     }
@@ -226,6 +239,9 @@ impl CallError {
             Self::Refused { error, .. } if !error.code.is_retriable() => Some(error.clone()),
             Self::Security { .. } => {
                 Some(ApiError::new(ErrorCode::AuthenticationFailed, self.to_string()))
+            }
+            Self::BrokerTooOld { .. } => {
+                Some(ApiError::new(ErrorCode::UnsupportedVersion, self.to_string()))
             }
             _ => None,
         }

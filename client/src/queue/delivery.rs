@@ -62,7 +62,7 @@ pub struct LockReceipt {
     pub attempt: u16,
     /// The leader epoch of the record.
     pub leader_epoch: LeaderEpoch,
-    /// Changes with each reset of the queue. `None` below metadata version 7.
+    /// Changes with each reset of the queue.
     pub(super) generation: Option<u32>,
 }
 

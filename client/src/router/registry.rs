@@ -94,9 +94,6 @@ impl Router {
                     self.note_response(&address);
                     return Ok((address, response));
                 }
-                // Then the cluster has no registry, even if a broker that is down has a newer
-                // release.
-                Err(error @ CallError::Unsupported { .. }) => return Err(error),
                 Err(error) => failure = error,
             }
         }

@@ -12,7 +12,7 @@ use super::cursor::SearchCursor;
 use super::outcome::{GapReason, SearchGap, SearchPage, SearchProgress};
 use super::plan::SearchPlan;
 use super::request::Query;
-use crate::error::{AdminError, CallError};
+use crate::error::AdminError;
 
 /// A running search, from [`Client::search`](crate::Client::search). Dropping it cancels it.
 ///
@@ -77,12 +77,7 @@ impl Search {
 
     fn give_up(&mut self, partition: PartitionIndex, error: AdminError) {
         let is_silent = error.code().is_none();
-        let reason = match error {
-            AdminError::Unreachable { last: CallError::Unsupported { .. }, .. } => {
-                GapReason::OlderBroker
-            }
-            error => GapReason::Unavailable(Box::new(error)),
-        };
+        let reason = GapReason::Unavailable(Box::new(error));
         if is_silent {
             self.silent.insert(self.query.leader(partition), reason.clone());
         }

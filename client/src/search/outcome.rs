@@ -56,8 +56,6 @@ pub enum GapReason {
     NotReached,
     /// The records are damaged on the leader's disk.
     Damaged,
-    /// The leader runs a release that cannot search, or not with this filter.
-    OlderBroker,
     /// The partition could not be searched within the API timeout.
     Unavailable(Box<AdminError>),
     /// The records were deleted; see [`PartitionRange::deleted`](crate::PartitionRange::deleted).

@@ -85,6 +85,6 @@ impl TransactionCoordinatorClient {
         let accept = |response, _| Ok(response);
         let asked =
             self.router.ask_coordinator_over(&mut self.link, operation, key, request, accept);
-        asked.await.map_err(AdminError::without_transactions)
+        asked.await
     }
 }

@@ -158,14 +158,15 @@ async fn repeated_deletion_of_latest_deletes_one_version() {
 }
 
 #[tokio::test]
-async fn old_brokers_have_no_registry_even_if_one_is_down() {
-    let cluster = FakeCluster::start(2).await;
-    cluster.state().is_first_release = true;
-    let admin = cluster.client().admin();
-    admin.list_topics().await.unwrap();
-    cluster.kill(1);
-    let error = admin.call_registry("GET", "/subjects", "").await.unwrap_err();
-    let is_unsupported =
-        matches!(error, AdminError::Unreachable { last: CallError::Unsupported { .. }, .. });
-    assert!(is_unsupported, "{error}");
+async fn broker_before_0_6_is_refused_at_once() {
+    let cluster = FakeCluster::start_with_events().await;
+    cluster.state().is_too_old = true;
+    // The later calls meet the open circuit breaker.
+    let client = cluster.client();
+    for _ in 0..8 {
+        let error = client.admin().list_topics().await.unwrap_err();
+        let is_refused =
+            matches!(error, AdminError::Refused { code: ErrorCode::UnsupportedVersion, .. });
+        assert!(is_refused && error.to_string().contains("upgrade the broker"), "{error}");
+    }
 }

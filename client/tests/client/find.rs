@@ -1,4 +1,4 @@
-//! Searches while leaders move, are down, or cannot search. `tools/tests/cli` tests the hits, with
+//! Searches while leaders move or are down. `tools/tests/cli` tests the hits, with
 //! a real broker.
 
 use std::collections::BTreeSet;
@@ -69,17 +69,6 @@ async fn cursor_of_another_topic_is_refused() {
     let error = within(other.start()).await.unwrap_err();
     assert_eq!(error.code(), Some(ErrorCode::InvalidRequest));
     assert!(error.to_string().contains("the cursor belongs to"), "{error}");
-}
-
-#[tokio::test]
-async fn older_broker_leaves_a_gap() {
-    let cluster = FakeCluster::start_with_events().await;
-    cluster.state().is_first_release = true;
-    let mut search = start(&cluster.client()).await;
-    finish(&mut search).await;
-    let gaps = search.gaps();
-    assert!(matches!(&gaps[..], [gap] if matches!(gap.reason, GapReason::OlderBroker)), "{gaps:?}");
-    assert!(!search.is_complete());
 }
 
 #[tokio::test]

@@ -26,4 +26,3 @@ mod recreated;
 mod security;
 #[path = "../support/mod.rs"]
 mod support;
-mod transactions;

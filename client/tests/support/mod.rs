@@ -50,8 +50,8 @@ pub struct State {
     pub fetches: Vec<Vec<(i32, i64)>>,
     pub requests_in_flight_max: u32,
     pub frame_bytes_max: u32,
-    /// Whether the brokers offer only what the first release has for records and groups.
-    pub is_first_release: bool,
+    /// Whether the brokers offer `DescribeGroups` only in the versions of release 0.5.0.
+    pub is_too_old: bool,
     /// The versions of the only subject in the schema registry.
     pub schema_versions: Vec<i32>,
     pub access: access::Access,
@@ -109,7 +109,7 @@ impl FakeCluster {
             fetches: Vec::new(),
             requests_in_flight_max: 64,
             frame_bytes_max: 64 * 1024 * 1024,
-            is_first_release: false,
+            is_too_old: false,
             schema_versions: Vec::new(),
             access: access::Access::default(),
             groups: groups::Groups::default(),

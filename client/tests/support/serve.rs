@@ -243,7 +243,7 @@ impl Server {
             broker: BrokerId::new(self.id),
             broker_epoch: BrokerEpoch::new(1),
             broker_version: "fake".to_owned(),
-            apis: Api::ALL.iter().filter_map(|api| offered(*api, state.is_first_release)).collect(),
+            apis: Api::ALL.iter().map(|api| offered(*api, state.is_too_old)).collect(),
             features: Vec::new(),
             mechanisms: match state.access.secret {
                 Some(_) => ["SCRAM-SHA-512", "PLAIN", "OAUTHBEARER"].map(str::to_owned).into(),
@@ -371,6 +371,7 @@ impl Server {
         let partition = one.partition;
         let brokers = state.brokers.len();
         let failed = |code: ErrorCode, leader: Option<LeaderHint>| ProducedPartition {
+            refused_record: None,
             partition,
             error: Some(ApiError::new(code, "planned")),
             base_offset: Offset::NONE,
@@ -415,6 +416,7 @@ impl Server {
                 failed(ErrorCode::NotEnoughReplicasAfterAppend, None)
             }
             Ok(base) => ProducedPartition {
+                refused_record: None,
                 partition,
                 error: None,
                 base_offset: Offset::new(base),
@@ -729,11 +731,12 @@ fn topic_metadata(topics: &BTreeMap<String, FakeTopic>, name: String) -> TopicMe
     }
 }
 
-fn offered(api: Api, is_first_release: bool) -> Option<ApiRange> {
-    match api.number() {
-        27 | 60.. if is_first_release => None,
-        20..=39 if is_first_release => Some(ApiRange { version_max: 0, ..api.range() }),
-        _ => Some(api.range()),
+fn offered(api: Api, is_too_old: bool) -> ApiRange {
+    match api {
+        Api::DescribeGroups if is_too_old => {
+            ApiRange { version_min: 0, version_max: 3, ..api.range() }
+        }
+        _ => api.range(),
     }
 }
 

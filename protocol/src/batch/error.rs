@@ -1,7 +1,6 @@
 //! Errors in record batches.
 
 use super::compression::Compression;
-use super::refused_record::RefusedRecord;
 use crate::ErrorCode;
 
 /// The reason why a batch is invalid, with position and values.
@@ -125,8 +124,7 @@ pub enum BatchError {
     },
     /// A record's timestamp is too far from the broker's time.
     #[error(
-        "{} timestamp {found} {}",
-        RefusedRecord(*index),
+        "record {index}: timestamp {found} {}",
         bound(*found, *timestamp_min, *timestamp_max)
     )]
     Timestamp {
@@ -141,10 +139,9 @@ pub enum BatchError {
     },
     /// The topic's retention would delete a record before its time of delivery.
     #[error(
-        "{} its delay is too long: retention.ms={retention_ms} would delete it before a queue can \
-         run it at {due} (the header thalweg.deliver.at); shorten the delay, or raise or reset the \
-         topic's retention.ms",
-        RefusedRecord(*index)
+        "record {index}: its delay is too long: retention.ms={retention_ms} would delete it before \
+         a queue can run it at {due} (the header thalweg.deliver.at); shorten the delay, or raise \
+         or reset the topic's retention.ms"
     )]
     Delay {
         /// The record's index in the batch.
@@ -165,8 +162,8 @@ pub enum BatchError {
     LinkedBlocks,
     /// Records for a compacted topic have no key.
     #[error(
-        "{} no key, and the topic is compacted",
-        RefusedRecord(indexes.first().copied().unwrap_or(0))
+        "record {}: no key, and the topic is compacted",
+        indexes.first().copied().unwrap_or(0)
     )]
     KeyMissing {
         /// The records' indexes in the batch: the first ones, if there are many.

@@ -24,7 +24,6 @@ mod reader;
 mod recompressor;
 mod record;
 mod records;
-mod refused_record;
 mod rewriter;
 mod scratch;
 mod times;
@@ -48,10 +47,7 @@ pub use reader::{Batch, BatchReader};
 pub use recompressor::Recompressor;
 pub use record::{HeaderRef, Headers, HeadersIter, HeadersRef, Record, RecordRef};
 pub use records::{OwnedRecords, RecordIter, Records};
-pub use refused_record::RefusedRecord;
 pub use rewriter::{BatchRewriter, cut_below, excerpt, offsets_only, without_records};
-#[expect(deprecated, reason = "the released name stays")]
-pub use scratch::INFLATED_BYTES_MAX;
 pub use scratch::{RATIO_MAX, Scratch, UNCOMPRESSED_BYTES_MAX};
 pub use times::plain_times;
 pub use visitor::RecordVisitor;

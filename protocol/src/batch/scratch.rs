@@ -10,9 +10,6 @@ use super::error::BatchError;
 
 /// The default limit of a batch's uncompressed size: 64 MiB.
 pub const UNCOMPRESSED_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// The former name of [`UNCOMPRESSED_BYTES_MAX`].
-#[deprecated(note = "renamed to `UNCOMPRESSED_BYTES_MAX`")]
-pub const INFLATED_BYTES_MAX: usize = UNCOMPRESSED_BYTES_MAX;
 /// The default limit of the compression ratio: the maximum that gzip can reach.
 pub const RATIO_MAX: usize = 1032;
 /// The limit of the memory that is kept for the next batch.

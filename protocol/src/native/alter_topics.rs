@@ -7,7 +7,7 @@ message! {
     /// Adds partitions, and changes settings and the replication factor. The changes of one topic
     /// are applied all together or not at all.
     ///
-    /// From metadata version 4 on, a new factor starts moves, which go on after the response.
+    /// A new factor starts moves, which go on after the response.
     pub struct AlterTopicsRequest {
         /// The topics.
         pub topics: Vec<AlterTopic>,
@@ -23,9 +23,8 @@ message! {
         pub partitions: Option<i32>,
         /// Settings to change.
         pub configs: Vec<ConfigChange>,
-        /// The new number of replicas of each partition. -1 lets it grow with the cluster, and
-        /// needs metadata version 4.
-        pub replication_factor: Option<i16> where version >= 1,
+        /// The new number of replicas of each partition. -1 lets it grow with the cluster.
+        pub replication_factor: Option<i16>,
     }
 
     /// One setting to change.
@@ -44,7 +43,7 @@ message! {
 }
 
 impl AlterTopic {
-    /// The replication factor that grows with the cluster. Needs metadata version 4.
+    /// The replication factor that grows with the cluster.
     pub const AUTOMATIC_FACTOR: i16 = -1;
 }
 

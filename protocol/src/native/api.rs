@@ -63,9 +63,9 @@ apis! {
     /// One round of authentication.
     Authenticate(AuthenticateRequest) = 2, "authenticate", 0..=0;
     /// Brokers, topics and partition leaders.
-    Metadata(MetadataRequest) = 3, "metadata", 0..=1;
+    Metadata(MetadataRequest) = 3, "metadata", 1..=1;
     /// Brokers, log directories and their problems.
-    DescribeCluster(DescribeClusterRequest) = 4, "describe_cluster", 0..=2;
+    DescribeCluster(DescribeClusterRequest) = 4, "describe_cluster", 2..=3;
     /// The lag of followers.
     DescribeReplicas(DescribeReplicasRequest) = 5, "describe_replicas", 0..=0;
     /// Moves the leadership of partitions.
@@ -81,9 +81,9 @@ apis! {
     /// Deletes topics.
     DeleteTopics(DeleteTopicsRequest) = 11, "delete_topics", 0..=0;
     /// Adds partitions, changes settings.
-    AlterTopics(AlterTopicsRequest) = 12, "alter_topics", 0..=1;
+    AlterTopics(AlterTopicsRequest) = 12, "alter_topics", 1..=1;
     /// Settings, offsets and sizes of topics.
-    DescribeTopics(DescribeTopicsRequest) = 13, "describe_topics", 0..=3;
+    DescribeTopics(DescribeTopicsRequest) = 13, "describe_topics", 2..=3;
     /// Requests compaction runs, and reports the state of compacted logs.
     CompactTopics(CompactTopicsRequest) = 14, "compact_topics", 0..=0;
     /// Checks that the cluster is healthy, or that a broker may be stopped.
@@ -97,13 +97,13 @@ apis! {
     /// Starts or cancels the drain of a broker.
     DrainBroker(DrainBrokerRequest) = 19, "drain_broker", 0..=0;
     /// Appends record batches.
-    Produce(ProduceRequest) = 20, "produce", 0..=1;
+    Produce(ProduceRequest) = 20, "produce", 1..=2;
     /// Reads record batches, waiting for new ones.
-    Fetch(FetchRequest) = 21, "fetch", 0..=2;
+    Fetch(FetchRequest) = 21, "fetch", 2..=2;
     /// Looks up offsets by time.
-    ListOffsets(ListOffsetsRequest) = 22, "list_offsets", 0..=1;
+    ListOffsets(ListOffsetsRequest) = 22, "list_offsets", 1..=1;
     /// Assigns a producer id.
-    InitProducer(InitProducerRequest) = 23, "init_producer", 0..=1;
+    InitProducer(InitProducerRequest) = 23, "init_producer", 1..=1;
     /// The end offset of a leader epoch.
     LeaderEpoch(LeaderEpochRequest) = 24, "leader_epoch", 0..=0;
     /// Deletes records below an offset.
@@ -111,29 +111,29 @@ apis! {
     /// Lists or changes the settings of the cluster.
     ClusterSettings(ClusterSettingsRequest) = 26, "cluster_settings", 0..=0;
     /// Searches a partition by key, header, field or text.
-    FindRecords(FindRecordsRequest) = 27, "find_records", 0..=2;
+    FindRecords(FindRecordsRequest) = 27, "find_records", 1..=2;
     /// Checks the cluster, and describes each problem with its remedy.
     ListProblems(ListProblemsRequest) = 28, "list_problems", 0..=0;
     /// The settings of the responding broker.
     BrokerSettings(BrokerSettingsRequest) = 29, "broker_settings", 0..=0;
     /// The coordinator of a group or a transactional id.
-    FindCoordinator(FindCoordinatorRequest) = 30, "find_coordinator", 0..=1;
+    FindCoordinator(FindCoordinatorRequest) = 30, "find_coordinator", 1..=1;
     /// Joins, renews or leaves a group membership.
     GroupHeartbeat(GroupHeartbeatRequest) = 31, "group_heartbeat", 0..=0;
     /// Commits a group's offsets.
-    CommitOffsets(CommitOffsetsRequest) = 32, "commit_offsets", 0..=1;
+    CommitOffsets(CommitOffsetsRequest) = 32, "commit_offsets", 1..=1;
     /// A group's committed offsets.
-    FetchOffsets(FetchOffsetsRequest) = 33, "fetch_offsets", 0..=1;
+    FetchOffsets(FetchOffsetsRequest) = 33, "fetch_offsets", 1..=1;
     /// Members, assignment and lag of groups.
-    DescribeGroups(DescribeGroupsRequest) = 34, "describe_groups", 0..=4;
+    DescribeGroups(DescribeGroupsRequest) = 34, "describe_groups", 4..=4;
     /// Lists groups.
-    ListGroups(ListGroupsRequest) = 35, "list_groups", 0..=1;
+    ListGroups(ListGroupsRequest) = 35, "list_groups", 1..=1;
     /// Deletes groups.
     DeleteGroups(DeleteGroupsRequest) = 36, "delete_groups", 0..=0;
     /// Deletes committed offsets.
     DeleteOffsets(DeleteOffsetsRequest) = 37, "delete_offsets", 0..=0;
     /// Copies logs to a follower.
-    ReplicaFetch(ReplicaFetchRequest) = 40, "replica_fetch", 0..=1;
+    ReplicaFetch(ReplicaFetchRequest) = 40, "replica_fetch", 1..=1;
     /// Reports the synced offsets of a follower.
     ReplicaSynced(ReplicaSyncedRequest) = 41, "replica_synced", 0..=0;
     /// Heartbeats, forwarded requests and metadata between brokers.
@@ -149,7 +149,7 @@ apis! {
     /// Ends a broker's pause of the expiry by age.
     ResumeExpiry(ResumeExpiryRequest) = 51, "resume_expiry", 0..=0;
     /// Lists users, ACLs and quotas.
-    DescribeAccess(DescribeAccessRequest) = 60, "describe_access", 0..=1;
+    DescribeAccess(DescribeAccessRequest) = 60, "describe_access", 1..=1;
     /// Changes users, ACLs and quotas.
     AlterAccess(AlterAccessRequest) = 61, "alter_access", 0..=0;
     /// Whether a user may do something, and why.
@@ -167,7 +167,7 @@ apis! {
     /// The latest commits of transactions, for a backup.
     ExportCommits(ExportCommitsRequest) = 73, "export_commits", 0..=0;
     /// Acknowledges and acquires records of a queue.
-    Receive(ReceiveRequest) = 80, "receive", 0..=2;
+    Receive(ReceiveRequest) = 80, "receive", 2..=2;
     /// Joins, renews or leaves the membership in a queue.
     QueueHeartbeat(QueueHeartbeatRequest) = 81, "queue_heartbeat", 0..=0;
     /// Creates or resets a queue.
@@ -185,17 +185,17 @@ apis! {
     /// The parts of partitions that are on the disks and in the store.
     DescribeTiers(DescribeTiersRequest) = 90, "describe_tiers", 0..=0;
     /// The state of the store, its catalog and the last sweep.
-    DescribeRemote(DescribeRemoteRequest) = 91, "describe_remote", 0..=1;
+    DescribeRemote(DescribeRemoteRequest) = 91, "describe_remote", 1..=1;
     /// Checks the objects of a partition in the store.
     VerifyRemote(VerifyRemoteRequest) = 92, "verify_remote", 0..=0;
     /// Attaches the store after a loss of metadata.
-    AttachRemote(AttachRemoteRequest) = 93, "attach_remote", 0..=3;
+    AttachRemote(AttachRemoteRequest) = 93, "attach_remote", 2..=3;
     /// Reads and verifies the catalogs in the store.
     ListCatalogs(ListCatalogsRequest) = 94, "list_catalogs", 0..=0;
     /// Deletes a topic, and tells until when that can be undone.
     DeleteTopic(DeleteTopicRequest) = 96, "delete_topic", 0..=0;
     /// The deleted topics that can be restored.
-    ListTrash(ListTrashRequest) = 97, "list_trash", 0..=1;
+    ListTrash(ListTrashRequest) = 97, "list_trash", 1..=1;
     /// Takes a topic out of the trash.
     RestoreTopic(RestoreTopicRequest) = 98, "restore_topic", 0..=0;
     /// Removes a topic from the trash for good.
@@ -203,13 +203,13 @@ apis! {
     /// A call of the schema registry's REST API.
     CallRegistry(CallRegistryRequest) = 100, "call_registry", 0..=0;
     /// Appends the batches of another cluster to mirrors.
-    AppendMirrored(AppendMirroredRequest) = 101, "append_mirrored", 0..=1;
+    AppendMirrored(AppendMirroredRequest) = 101, "append_mirrored", 1..=1;
     /// Turns mirrors into topics that accept writes.
     PromoteTopics(PromoteTopicsRequest) = 102, "promote_topics", 0..=0;
     /// Commits the offsets that a group has in another cluster.
-    CopyOffsets(CopyOffsetsRequest) = 103, "copy_offsets", 0..=1;
+    CopyOffsets(CopyOffsetsRequest) = 103, "copy_offsets", 1..=1;
     /// The clients that have recently sent records without a schema of their topic.
-    DescribeInvalidRecords(DescribeInvalidRecordsRequest) = 104, "describe_invalid_records", 0..=1;
+    DescribeInvalidRecords(DescribeInvalidRecordsRequest) = 104, "describe_invalid_records", 1..=1;
     /// A step of the merge of a deleted topic with the newer topic of its name.
     MergeTopic(MergeTopicRequest) = 105, "merge_topic", 0..=1;
     /// Reads, checks or appends the batches of a merge.
@@ -270,10 +270,4 @@ pub trait Request: Wire + Send + 'static {
     const API: Api;
     /// The response message.
     type Response: Wire + Send + 'static;
-
-    /// The lowest version in which this request keeps its meaning. An earlier version would drop a
-    /// field that the broker must not ignore.
-    fn version_needed(&self) -> u16 {
-        0
-    }
 }

@@ -55,7 +55,7 @@ message! {
         pub unsaved_bytes: u64,
         /// Whether a promotion would append a seal, because the log has had batches with a producer
         /// id since its last seal. Absent after an error.
-        pub needs_seal: Option<bool> where version >= 1,
+        pub needs_seal: Option<bool>,
     }
 }
 

@@ -8,9 +8,8 @@ use crate::{Offset, PartitionIndex};
 message! {
     /// Attaches the store to a cluster that has lost metadata, or is new.
     ///
-    /// Needs metadata version 5, or 6 with `catalog`, and is only for `admin` and super users. Any
-    /// broker responds; but if the cluster has a schema registry, a broker that does not lead
-    /// `_schemas` answers `NotLeader`.
+    /// Only for `admin` and super users. Any broker responds; but if the cluster has a schema
+    /// registry, a broker that does not lead `_schemas` answers `NotLeader`.
     pub struct AttachRemoteRequest {
         /// Whether the cluster writes to the store from now on.
         pub take_over: bool,
@@ -21,10 +20,9 @@ message! {
         /// Check only; change nothing.
         pub validate_only: bool,
         /// The name of the catalog to continue from; none: the newest.
-        pub catalog: Option<String> where version >= 1,
-        /// Whether the disks may lose records whose objects were not read in time. Brokers without
-        /// this version accept that with `discard_local`.
-        pub accept_unread: bool where version >= 2,
+        pub catalog: Option<String>,
+        /// Whether the disks may lose records whose objects were not read in time.
+        pub accept_unread: bool,
         /// The codes of the findings that do not refuse the request, such as `abandoned`. Unknown
         /// codes accept nothing.
         pub accepted: Vec<String> where version >= 3,
@@ -47,13 +45,13 @@ message! {
         /// Records of this cluster that may be lost.
         pub replaced: Vec<ReplacedRecords>,
         /// Other records that readers will not get.
-        pub hidden: Vec<HiddenRecords> where version >= 1,
+        pub hidden: Vec<HiddenRecords>,
         /// The number of versions of schemas that return from the store.
-        pub restored_schemas: u32 where version >= 1,
+        pub restored_schemas: u32,
         /// How long nothing is deleted in the store.
-        pub hold_ms: u64 where version >= 1,
+        pub hold_ms: u64,
         /// Sentences for people.
-        pub warnings: Vec<String> where version >= 1,
+        pub warnings: Vec<String>,
     }
 
     /// Offsets that readers will not get after the attachment.
@@ -81,15 +79,11 @@ message! {
         /// The offset after the last.
         pub end: Offset,
         /// Whether a comparison of records has proven `start`; an estimate may be too low.
-        pub is_proven: bool where version >= 1,
+        pub is_proven: bool,
     }
 }
 
 impl Request for AttachRemoteRequest {
     const API: Api = Api::AttachRemote;
     type Response = AttachRemoteResponse;
-
-    fn version_needed(&self) -> u16 {
-        u16::from(self.catalog.is_some())
-    }
 }

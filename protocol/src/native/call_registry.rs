@@ -20,8 +20,7 @@ message! {
         pub body: Bytes,
     }
 
-    /// The response as HTTP would carry it. It has a status and a body even with an `error`. Below
-    /// metadata version 5, each call gets the status 422.
+    /// The response as HTTP would carry it. It has a status and a body even with an `error`.
     pub struct CallRegistryResponse {
         /// The status of HTTP.
         pub status: u16,

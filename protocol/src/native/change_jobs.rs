@@ -55,8 +55,7 @@ enumeration! {
 
 message! {
     /// Hastens, skips or redrives jobs of a queue in one partition. Send it to the leader.
-    /// Repeating it does no harm. Needs metadata version 6, and the right `read` on the group and
-    /// on the topic.
+    /// Repeating it does no harm. Needs the right `read` on the group and on the topic.
     ///
     /// The queue remembers the letters whose redrives ended as `Changed`, `Gone` or `Differs`, in
     /// up to 560 ranges of offsets for each partition. It joins ranges that touch, so set

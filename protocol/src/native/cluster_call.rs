@@ -14,12 +14,12 @@ message! {
     /// A heartbeat, a forwarded request, a question about metadata, or a message between voters.
     /// The form of the bodies depends on the metadata version.
     ///
-    /// From version 4 on, call 30 (*announce*) carries the caller's broker id and endpoints, and
-    /// reply 30 a list of broker ids with their endpoints. It is sent on a connection for joining,
-    /// which a broker answers before it is registered.
+    /// Call 30 (*announce*) carries the caller's broker id and endpoints, and reply 30 a list of
+    /// broker ids with their endpoints. It is sent on a connection for joining, which a broker
+    /// answers before it is registered.
     ///
-    /// From version 5 on, call 11 (*measure loss*) has no fields. Reply 15 carries a list of broker
-    /// ids, each with the percentage (`u32`) of round trips to that broker that lost a packet.
+    /// Call 11 (*measure loss*) has no fields. Reply 15 carries a list of broker ids, each with the
+    /// percentage (`u32`) of round trips to that broker that lost a packet.
     pub struct ClusterCallRequest {
         /// The call, at most 16 MiB.
         pub body: Bytes,

@@ -6,8 +6,8 @@ use super::{Api, ConfigChange, Request};
 message! {
     /// Changes settings, all together or not at all, and requests their values.
     ///
-    /// An unknown name or a wrong value is `InvalidConfig`. Needs metadata version 4; from version
-    /// 5 on, the settings include the defaults for topics.
+    /// An unknown name or a wrong value is `InvalidConfig`. The settings include the defaults for
+    /// topics.
     pub struct ClusterSettingsRequest {
         /// The changes; none to only read.
         pub changes: Vec<ConfigChange>,

@@ -23,7 +23,7 @@ message! {
         /// The topics.
         pub topics: Vec<CommitTopic>,
         /// The producer, if the offsets are to take effect with its open transaction.
-        pub transaction: Option<TransactionalWriter> where version >= 1,
+        pub transaction: Option<TransactionalWriter>,
     }
 
     /// The offsets of one topic.
@@ -73,8 +73,4 @@ message! {
 impl Request for CommitOffsetsRequest {
     const API: Api = Api::CommitOffsets;
     type Response = CommitOffsetsResponse;
-
-    fn version_needed(&self) -> u16 {
-        u16::from(self.transaction.is_some())
-    }
 }

@@ -11,7 +11,7 @@ message! {
     ///
     /// A partition fails with `OffsetConflict` if it has another commit than the named one, a
     /// commit that was not copied, or, in a queue, a saved state. `GroupNotEmpty` fails the request
-    /// as a whole. A cluster below metadata version 6 ignores the entries.
+    /// as a whole.
     ///
     /// `DescribeGroups` shows a copied commit with the leader epoch -3 while it can be replaced;
     /// `FetchOffsets` and Kafka's protocol show -1.
@@ -39,9 +39,9 @@ message! {
         /// The time of that commit.
         pub replaced_time: TimestampMs,
         /// For a queue, the entries that `ExportQueue` has returned in the other cluster; or empty.
-        pub entries: Bytes where version >= 1,
+        pub entries: Bytes,
         /// The entries count up to this offset, below which both clusters have the same records.
-        pub entries_end: Offset where version >= 1,
+        pub entries_end: Offset,
     }
 
     /// The results, in the order of the request.

@@ -26,10 +26,10 @@ message! {
         /// The quotas, by entity.
         pub quotas: Vec<Quota>,
         /// The listed users whose former password still works.
-        pub former_passwords: Vec<DescribedFormerPassword> where version >= 1,
+        pub former_passwords: Vec<DescribedFormerPassword>,
         /// The names whose ACLs apply to the caller, besides `*`: its user, and the groups of its
         /// token.
-        pub caller: Vec<String> where version >= 1,
+        pub caller: Vec<String>,
     }
 
     /// A user that has a password.

@@ -26,18 +26,18 @@ message! {
         pub partitions_under_replicated: u32,
         /// Partitions with fewer replicas in sync than `min.insync.replicas`; they refuse `acks`
         /// -1.
-        pub partitions_below_min_isr: u32 where version >= 1,
+        pub partitions_below_min_isr: u32,
         /// The number of topics that have partitions with a single replica.
-        pub topics_with_one_replica: u32 where version >= 1,
+        pub topics_with_one_replica: u32,
         /// The version of the metadata, which decides the features that the brokers use.
-        pub metadata_version: u16 where version >= 2,
+        pub metadata_version: u16,
         /// The last metadata entry that this description includes.
-        pub metadata_index: u64 where version >= 2,
+        pub metadata_index: u64,
         /// Whether the controller has confirmed within the last second that the responding broker's
         /// metadata is current.
-        pub is_current: bool where version >= 2,
+        pub is_current: bool,
         /// The wall clock of the responding broker, in milliseconds since 1970.
-        pub time_ms: Option<i64> where version >= 2,
+        pub time_ms: Option<i64>,
     }
 
     /// One broker.
@@ -62,23 +62,23 @@ message! {
         pub directories: Vec<DescribedDirectory>,
         /// `online`, `fenced` (no heartbeats: it leads nothing), `stopping`, or `restoring` (a disk
         /// holds an older copy of its data, and the replicas on it are catching up).
-        pub state: String where version >= 1,
+        pub state: String,
         /// Open connections of clients with this protocol; 0 for all but the responding broker.
-        pub native_connections: u32 where version >= 1,
+        pub native_connections: u32,
         /// Open connections of clients with Kafka's protocol; 0 for all but the responding broker.
-        pub kafka_connections: u32 where version >= 1,
+        pub kafka_connections: u32,
         /// Whether it is fenced. A broker that has stopped cleanly is, although its state is
         /// `stopping`.
-        pub is_fenced: bool where version >= 2,
+        pub is_fenced: bool,
         /// The time since it was fenced, in milliseconds; `None` if it is not fenced, or was fenced
         /// before the responding broker started.
-        pub fenced_ms: Option<u64> where version >= 2,
+        pub fenced_ms: Option<u64>,
         /// The reason why other brokers take over its duties although it runs.
-        pub sickness: Option<Finding> where version >= 2,
+        pub sickness: Option<Finding>,
         /// Its log directories that are full, slow or hang; all of them while it is in quarantine.
-        pub troubled: Vec<DirectoryId> where version >= 2,
+        pub troubled: Vec<DirectoryId>,
         /// The highest version of the metadata that its release supports.
-        pub metadata_version_max: u16 where version >= 2,
+        pub metadata_version_max: u16,
     }
 
     /// One log directory.
@@ -98,7 +98,9 @@ message! {
         /// The number of replicas in it.
         pub replicas: u32,
         /// Whether a write or a sync has not returned for seconds.
-        pub hangs: bool where version >= 2,
+        pub hangs: bool,
+        /// Whether it is so full that it does not even store the states of groups and queues.
+        pub is_full_for_consumers: bool where version >= 3,
     }
 }
 

@@ -69,12 +69,12 @@ message! {
     pub struct DescribeGroupsResponse {
         /// The groups.
         pub groups: Vec<DescribedGroup>,
-        /// The figures of those groups that are queues. Their kind is that of a consumer group.
-        pub queues: Vec<DescribedQueue> where version >= 1,
+        /// The figures of those groups that are queues. On the wire, their kind is `Consumer`.
+        pub queues: Vec<DescribedQueue>,
         /// The groups and queues whose descriptions leave out topics.
-        pub filtered: Vec<FilteredGroup> where version >= 2,
+        pub filtered: Vec<FilteredGroup>,
         /// The usage of each group that has a description.
-        pub usage: Vec<GroupUsage> where version >= 3,
+        pub usage: Vec<GroupUsage>,
     }
 
     /// How a group is used, and its parts that nobody uses.
@@ -88,11 +88,11 @@ message! {
         /// absent while the coordinator does not trust its clock.
         pub unused_ms: Option<u64>,
         /// The purpose of a classic group, such as `consumer` or `connect`; empty for other groups.
-        pub protocol_type: String where version >= 4,
+        pub protocol_type: String,
         /// The topics to which members subscribe, and which do not exist.
-        pub missing_topics: Vec<String> where version >= 4,
+        pub missing_topics: Vec<String>,
         /// How the group reads.
-        pub progress: Option<DescribedProgress> where version >= 4,
+        pub progress: Option<DescribedProgress>,
     }
 
     /// How a group reads, as its coordinator has watched it since it took over the group. All times
@@ -176,17 +176,17 @@ message! {
         /// Records whose dead letters are not written yet.
         pub dead: u64,
         /// The limit that holds up records.
-        pub limit: Option<QueueLimit> where version >= 2,
+        pub limit: Option<QueueLimit>,
         /// Those of the waiting records that the limit holds up.
-        pub limited: u64 where version >= 2,
+        pub limited: u64,
         /// Those of the ready records that lie beyond the leader's look ahead.
-        pub unexamined: u64 where version >= 2,
+        pub unexamined: u64,
         /// The jobs that were finished as dead and not redriven, since the last reset.
-        pub dead_jobs: u64 where version >= 2,
+        pub dead_jobs: u64,
         /// The unfinished jobs that retention has deleted, since the last reset.
-        pub lost_jobs: u64 where version >= 2,
+        pub lost_jobs: u64,
         /// The time for which the oldest due job has waited for a worker, in milliseconds.
-        pub due_age_ms: Option<u64> where version >= 2,
+        pub due_age_ms: Option<u64>,
     }
 
     /// One group.

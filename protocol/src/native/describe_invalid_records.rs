@@ -45,7 +45,7 @@ message! {
         /// The fault of the last batch with its remedy, for people.
         pub message: String,
         /// The number of all records in their batches, which a refusal fails as a whole.
-        pub batch_records: u64 where version >= 1,
+        pub batch_records: u64,
     }
 }
 

@@ -11,14 +11,13 @@ message! {
 
     /// The moves and drains. Their progress is known only if the controller responds.
     pub struct DescribeMovesResponse {
-        /// The setting `balance`: `on`, `heal` or `off`; none below metadata version 4.
+        /// The setting `balance`: `on`, `heal` or `off`.
         pub balance: Option<String>,
         /// The moves of the topics that the caller may describe.
         pub moves: Vec<DescribedMove>,
         /// The draining brokers. A broker without replicas and vote is drained.
         pub drains: Vec<DescribedDrain>,
-        /// None below metadata version 4, or if the controller does not answer: then the lists may
-        /// be out of date.
+        /// None if the controller does not answer: then the lists may be out of date.
         pub balancer: Option<BalancerState>,
     }
 

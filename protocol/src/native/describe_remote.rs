@@ -32,9 +32,9 @@ message! {
         /// The last sweep of the responding broker.
         pub sweep: Option<DescribedSweep>,
         /// From the controller: until then nothing is deleted after the last take-over.
-        pub hold_end: Option<TimestampMs> where version >= 1,
+        pub hold_end: Option<TimestampMs>,
         /// The tiered topics on which the user lacks `describe` or `describe-configs`.
-        pub hidden_topics: u32 where version >= 1,
+        pub hidden_topics: u32,
     }
 
     /// A catalog.
@@ -58,7 +58,7 @@ message! {
         /// Why it has ended early, or skipped a partition.
         pub problem: Option<String>,
         /// Objects that stay, because their records were deleted before a take-over.
-        pub spared_objects: u64 where version >= 1,
+        pub spared_objects: u64,
     }
 }
 

@@ -13,8 +13,10 @@ enumeration! {
         0 => Default,
         /// The topic's own configuration.
         1 => Topic,
-        /// The broker's configuration, or the cluster's defaults.
+        /// The broker's configuration. In version 2 also the cluster's defaults.
         2 => Broker,
+        /// The cluster's defaults; from version 3 on.
+        3 => Cluster,
     }
 }
 
@@ -48,7 +50,7 @@ message! {
         pub configs: Vec<DescribedConfig>,
         /// Its replication factor; none with an error. Partitions have more replicas while they
         /// move, and fewer while brokers are missing.
-        pub factor: Option<ReplicationFactor> where version >= 2,
+        pub factor: Option<ReplicationFactor>,
     }
 
     /// The number of replicas that each partition of a topic is to have.
@@ -86,12 +88,12 @@ message! {
         pub log_bytes: i64,
         /// Replicas that are not in sync but have all committed records: they can be elected if no
         /// in-sync replica is alive.
-        pub eligible: Vec<BrokerId> where version >= 1,
+        pub eligible: Vec<BrokerId>,
         /// Its move, if it has one. `replicas` then lists the former and the new brokers.
-        pub moving: Option<ReplicaMove> where version >= 2,
+        pub moving: Option<ReplicaMove>,
         /// Whether an operator has placed it, so that the balancer does not move it to even out
         /// the load.
-        pub is_pinned: bool where version >= 2,
+        pub is_pinned: bool,
         /// Whether the log has had a transaction, so that markers may take some of its offsets.
         pub may_have_markers: bool where version >= 3,
     }

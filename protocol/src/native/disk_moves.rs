@@ -7,7 +7,7 @@ use crate::{BrokerId, PartitionIndex};
 message! {
     /// Orders moves between the log directories of a broker, or begins or cancels the drain of one
     /// directory. Send it to that broker. A repetition changes nothing, and a refused request has
-    /// no effect. Needs the right to alter the cluster, and metadata version 8.
+    /// no effect. Needs the right to alter the cluster.
     pub struct MoveBetweenDisksRequest {
         /// The broker that gets the request.
         pub broker: BrokerId,

@@ -5,8 +5,7 @@ use super::{Api, Request};
 use crate::BrokerId;
 
 message! {
-    /// Starts or cancels the drain of a broker. A repetition changes nothing. Needs metadata
-    /// version 4.
+    /// Starts or cancels the drain of a broker. A repetition changes nothing.
     ///
     /// A drain moves all replicas and the vote to other brokers. It is refused if too few brokers
     /// would be left for the replication factor of a topic.

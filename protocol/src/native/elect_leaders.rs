@@ -22,8 +22,8 @@ message! {
         pub topic: TopicId,
         /// The partition.
         pub partition: PartitionIndex,
-        /// The broker to elect; -1: the controller chooses. From metadata version 4 on, a clean
-        /// election of a named broker makes it the preferred leader, and pins the partition.
+        /// The broker to elect; -1: the controller chooses. A clean election of a named broker
+        /// makes it the preferred leader, and pins the partition.
         pub leader: BrokerId,
         /// Accept a leader that may lack committed records; only for partitions without a leader.
         pub unclean: bool,

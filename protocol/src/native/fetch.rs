@@ -4,8 +4,6 @@ mod scanner;
 
 use bytes::Bytes;
 
-#[expect(deprecated, reason = "the released names stay")]
-pub use scanner::{Arriving, GoesOn, Look};
 pub use scanner::{FetchScan, FetchScanner, NextOffset};
 
 use super::wire::message;
@@ -26,9 +24,9 @@ message! {
         /// The topics.
         pub topics: Vec<FetchTopic>,
         /// The reader's rack, if it wants to read from followers in that rack.
-        pub rack: Option<String> where version >= 1,
+        pub rack: Option<String>,
         /// Whether to read the records of open and aborted transactions.
-        pub isolation: Isolation where version >= 2,
+        pub isolation: Isolation,
     }
 
     /// The partitions of one topic.
@@ -58,9 +56,6 @@ message! {
     ///
     /// With `OffsetOutOfRange`, `log_start` and `high_watermark` give the range. With other errors
     /// they are -1, although the test vector has other values there.
-    ///
-    /// Versions 0 and 1 read committed. They cannot list aborted transactions, so the broker sends
-    /// empty batches in place of the aborted batches.
     pub struct FetchResponse {
         /// The topics.
         pub topics: Vec<FetchedTopic>,
@@ -91,12 +86,12 @@ message! {
         /// With `NotLeader`: the current leader.
         pub leader: Option<LeaderHint>,
         /// The follower in the reader's rack from which to read on; there are no records then.
-        pub preferred_replica: Option<BrokerId> where version >= 1,
+        pub preferred_replica: Option<BrokerId>,
         /// The first offset of the oldest transaction that has not ended, or else the high
         /// watermark; none with an error.
-        pub last_stable: Option<Offset> where version >= 2,
+        pub last_stable: Option<Offset>,
         /// With `ReadCommitted`: the aborted transactions in `records`, by first offset.
-        pub aborted: Vec<AbortedTransaction> where version >= 2,
+        pub aborted: Vec<AbortedTransaction>,
         /// Whole batches as they are stored; the first may begin below `offset`.
         pub records: Bytes,
     }

@@ -5,9 +5,8 @@ use super::{Api, ApiError, GroupPartitions, Request};
 use crate::{LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
 
 message! {
-    /// Requests committed offsets. A partition fails while a transaction may change its offset:
-    /// with `UnstableOffsets` from version 1 on, and with `CoordinatorLoading` before. A member
-    /// gets the same errors for its epoch as when it commits.
+    /// Requests committed offsets. A partition fails with `UnstableOffsets` while a transaction may
+    /// change its offset. A member gets the same errors for its epoch as when it commits.
     pub struct FetchOffsetsRequest {
         /// The group.
         pub group: String,

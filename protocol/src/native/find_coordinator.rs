@@ -14,7 +14,7 @@ message! {
         /// The groups; they need not exist.
         pub groups: Vec<String>,
         /// Whether the names in `groups` are transactional ids.
-        pub transactional: bool where version >= 1,
+        pub transactional: bool,
     }
 
     /// The coordinators, in the order of the request.
@@ -43,8 +43,4 @@ message! {
 impl Request for FindCoordinatorRequest {
     const API: Api = Api::FindCoordinator;
     type Response = FindCoordinatorResponse;
-
-    fn version_needed(&self) -> u16 {
-        u16::from(self.transactional)
-    }
 }

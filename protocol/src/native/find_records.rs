@@ -47,8 +47,7 @@ message! {
         pub hits_max: u32,
         /// Stop after reading about this number of bytes.
         pub bytes_max: u32,
-        /// The conditions, which must all match. In version 0 the filter ends after
-        /// `passes_framed`, and in version 1 after `decodes_key`.
+        /// The conditions, which must all match. In version 1 the filter ends after `decodes_key`.
         pub filter: RecordFilter,
     }
 
@@ -73,7 +72,7 @@ message! {
         pub hits: Vec<Record>,
         /// The number of other records that `passes_framed` would have made hits. Batches that the
         /// key index rules out do not count.
-        pub undecoded: u64 where version >= 1,
+        pub undecoded: u64,
     }
 
     /// Consecutive offsets.
@@ -89,10 +88,6 @@ message! {
 impl Request for FindRecordsRequest {
     const API: Api = Api::FindRecords;
     type Response = FindRecordsResponse;
-
-    fn version_needed(&self) -> u16 {
-        u16::from(!self.filter.comparisons.is_empty() || self.filter.key_part.is_some())
-    }
 }
 
 encode_struct! {
@@ -144,8 +139,8 @@ impl EncodedComparison {
 }
 
 impl Wire for RecordFilter {
-    /// An absent key, three empty lists, and a flag.
-    const BYTES_MIN: usize = 14;
+    /// An absent key and key part, four empty lists, and two flags.
+    const BYTES_MIN: usize = 20;
 
     fn encode(&self, writer: &mut Writer) {
         self.key.encode(writer);
@@ -153,11 +148,9 @@ impl Wire for RecordFilter {
         self.fields.encode(writer);
         self.texts.encode(writer);
         self.passes_framed.encode(writer);
-        if writer.version() >= 1 {
-            self.comparisons.iter().map(EncodedComparison::of).collect::<Vec<_>>().encode(writer);
-            self.key_part.encode(writer);
-            self.decodes_key.encode(writer);
-        }
+        self.comparisons.iter().map(EncodedComparison::of).collect::<Vec<_>>().encode(writer);
+        self.key_part.encode(writer);
+        self.decodes_key.encode(writer);
         if writer.version() >= 2 {
             self.times.encode(writer);
         }
@@ -172,13 +165,11 @@ impl Wire for RecordFilter {
             passes_framed: Wire::decode(reader, "RecordFilter.passes_framed")?,
             ..Self::default()
         };
-        if reader.version() >= 1 {
-            let encoded: Vec<EncodedComparison> = Wire::decode(reader, "RecordFilter.comparisons")?;
-            let comparisons = encoded.into_iter().map(EncodedComparison::into_comparison);
-            filter.comparisons = comparisons.collect::<Result<_, _>>()?;
-            filter.key_part = Wire::decode(reader, "RecordFilter.key_part")?;
-            filter.decodes_key = Wire::decode(reader, "RecordFilter.decodes_key")?;
-        }
+        let encoded: Vec<EncodedComparison> = Wire::decode(reader, "RecordFilter.comparisons")?;
+        let comparisons = encoded.into_iter().map(EncodedComparison::into_comparison);
+        filter.comparisons = comparisons.collect::<Result<_, _>>()?;
+        filter.key_part = Wire::decode(reader, "RecordFilter.key_part")?;
+        filter.decodes_key = Wire::decode(reader, "RecordFilter.decodes_key")?;
         if reader.version() >= 2 {
             filter.times = Wire::decode(reader, "RecordFilter.times")?;
         }

@@ -13,8 +13,8 @@ message! {
     /// are accepted here: the present one sets another end, and the former one swaps both. Any
     /// other gives `InvalidCredential`.
     ///
-    /// Needs the right `alter` on the cluster, metadata version 8, and a connection on which
-    /// `AlterAccess` accepts a password.
+    /// Needs the right `alter` on the cluster, and a connection on which `AlterAccess` accepts a
+    /// password.
     pub struct RotatePasswordRequest {
         /// A user that has a password.
         pub user: String,
@@ -34,7 +34,7 @@ message! {
     }
 
     /// Ends a user's former password now, if there is one, and closes the connections that use it.
-    /// Needs the right `alter` on the cluster, and metadata version 8.
+    /// Needs the right `alter` on the cluster.
     pub struct EndFormerPasswordRequest {
         /// A user that has a password.
         pub user: String,

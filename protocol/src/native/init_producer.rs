@@ -7,15 +7,14 @@ use crate::{ProducerEpoch, ProducerId};
 message! {
     /// Requests a producer id, or the next epoch of one.
     pub struct InitProducerRequest {
-        /// The id of a transactional producer, which sends the request to its coordinator. Needs
-        /// version 1.
+        /// The id of a transactional producer, which sends the request to its coordinator.
         pub transactional_id: Option<String>,
         /// The producer's id; -1: a new one.
         pub producer: ProducerId,
         /// Its current epoch; -1 for a new id.
         pub epoch: ProducerEpoch,
         /// With a transactional id: the coordinator aborts a transaction that is open for longer.
-        pub transaction_timeout_ms: u32 where version >= 1,
+        pub transaction_timeout_ms: u32,
     }
 
     /// The id and epoch for producing; sequences start at 0.
@@ -36,8 +35,4 @@ message! {
 impl Request for InitProducerRequest {
     const API: Api = Api::InitProducer;
     type Response = InitProducerResponse;
-
-    fn version_needed(&self) -> u16 {
-        u16::from(self.transactional_id.is_some())
-    }
 }

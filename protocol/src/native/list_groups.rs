@@ -6,7 +6,7 @@ use crate::PartitionIndex;
 use crate::declare::enumeration;
 
 enumeration! {
-    /// The protocol by which the members of a group share partitions.
+    /// The protocol by which the members of a group share the work.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
     pub enum GroupKind as u8 {
         /// The coordinator assigns partitions, and members reconcile by heartbeats. Also for groups
@@ -14,6 +14,9 @@ enumeration! {
         0 => Consumer,
         /// One of the members assigns partitions, in rounds of joining and syncing.
         1 => Classic,
+        /// Workers lock single records. Brokers do not send this number: a client sets it for the
+        /// groups in a response's `queues`.
+        2 => Queue,
     }
 }
 
@@ -62,8 +65,8 @@ message! {
         pub groups: Vec<ListedGroup>,
         /// Partitions of `__consumer_offsets` whose groups could not be listed.
         pub missing: Vec<MissingShard>,
-        /// The names of those groups that are queues. Their kind is that of a consumer group.
-        pub queues: Vec<String> where version >= 1,
+        /// The names of those groups that are queues. On the wire, their kind is `Consumer`.
+        pub queues: Vec<String>,
     }
 
     /// One group.

@@ -29,8 +29,8 @@ message! {
     /// Lists the jobs of a queue in one partition that are locked, delayed, dead or redriven, or
     /// that block other jobs. Send it to the leader.
     ///
-    /// Unless `jobs_max` is 0, the leader first looks ahead in the log for up to 2 s. Needs
-    /// metadata version 6, the right `describe` on the group, and `read` on the topic.
+    /// Unless `jobs_max` is 0, the leader first looks ahead in the log for up to 2 s. Needs the
+    /// right `describe` on the group, and `read` on the topic.
     pub struct ListJobsRequest {
         /// The queue.
         pub group: String,

@@ -50,11 +50,10 @@ message! {
     pub struct ListOffsetsRequest {
         /// The topics.
         pub topics: Vec<ListOffsetsTopic>,
-        /// With `ReadCommitted`, the logs end at their last stable offsets. Version 0 reads
-        /// committed.
-        pub isolation: Isolation where version >= 1,
+        /// With `ReadCommitted`, the logs end at their last stable offsets.
+        pub isolation: Isolation,
         /// Whether the latest offset leaves out trailing markers and aborted records, as lag does.
-        pub for_lag: bool where version >= 1,
+        pub for_lag: bool,
     }
 
     /// The lookups in one topic.

@@ -2,7 +2,7 @@
 //!
 //! The client copies the batches of the newer topic to the end of the deleted topic, which stays in
 //! the trash meanwhile. A *hold* stops the newer topic for the last batches and for the offsets of
-//! groups. All three requests need the right `alter` on the cluster, and metadata version 8.
+//! groups. All three requests need the right `alter` on the cluster.
 
 use bytes::Bytes;
 
@@ -52,7 +52,7 @@ enumeration! {
 }
 
 message! {
-    /// Takes one step of a merge. Needs the right `alter` on the cluster, and metadata version 8.
+    /// Takes one step of a merge. Needs the right `alter` on the cluster.
     ///
     /// Fails with `InvalidRequest` if the topics cannot be merged, or if the hold has ended.
     #[derive(Copy)]

@@ -58,9 +58,9 @@ message! {
         pub internal: bool,
         /// Its partitions, in order.
         pub partitions: Vec<PartitionMetadata>,
-        /// From version 1 on: the rule that maps keys to partitions. 0 is murmur2, the only rule so
-        /// far. With an unknown rule, a client must refuse a record that has a key and no explicit
-        /// partition, because equal keys would get into different partitions.
+        /// The rule that maps keys to partitions. 0 is murmur2, the only rule so far. With an
+        /// unknown rule, a client must refuse a record that has a key and no explicit partition,
+        /// because equal keys would get into different partitions.
         pub partitioning: KeyPartitioning,
     }
 
@@ -101,23 +101,17 @@ pub enum KeyPartitioning {
     Unknown(u16),
 }
 
-/// Encoded from version 1 on. In version 0 there was only one rule.
 impl Wire for KeyPartitioning {
-    const BYTES_MIN: usize = 0;
+    const BYTES_MIN: usize = 2;
 
     fn encode(&self, writer: &mut Writer) {
-        if writer.version() > 0 {
-            writer.u16(match self {
-                Self::Murmur2Modulo => 0,
-                Self::Unknown(number) => *number,
-            });
-        }
+        writer.u16(match self {
+            Self::Murmur2Modulo => 0,
+            Self::Unknown(number) => *number,
+        });
     }
 
     fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        if reader.version() == 0 {
-            return Ok(Self::Murmur2Modulo);
-        }
         Ok(match reader.u16(what)? {
             0 => Self::Murmur2Modulo,
             number => Self::Unknown(number),

@@ -190,8 +190,6 @@ pub use export_commits::{
     UnfinishedCommit,
 };
 pub use export_queue::{ExportQueueRequest, ExportQueueResponse, ExportedPartition};
-#[expect(deprecated, reason = "the released names stay")]
-pub use fetch::{Arriving, GoesOn, Look};
 pub use fetch::{
     EpochEnd, FetchPartition, FetchRequest, FetchResponse, FetchScan, FetchScanner, FetchTopic,
     FetchedPartition, FetchedTopic, NextOffset,
@@ -246,7 +244,7 @@ pub use move_replicas::{
 pub use probe::{ProbeRequest, ProbeResponse};
 pub use produce::{
     Acks, ProducePartition, ProduceRequest, ProduceResponse, ProduceTopic, ProducedPartition,
-    ProducedTopic,
+    ProducedTopic, RefusedRecord,
 };
 pub use promote_topics::{PromoteTopicsRequest, PromoteTopicsResponse, PromotedTopic};
 pub use queue_heartbeat::{QueueHeartbeatRequest, QueueHeartbeatResponse};

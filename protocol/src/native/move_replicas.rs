@@ -19,7 +19,7 @@ enumeration! {
 }
 
 message! {
-    /// Requests changes of placements; each succeeds or fails on its own. Needs metadata version 4.
+    /// Requests changes of placements; each succeeds or fails on its own.
     ///
     /// `InvalidPlacement` refuses a list that is empty or shorter than `min.insync.replicas`,
     /// repeats a broker, or adds an unknown or draining broker.

@@ -31,7 +31,7 @@ message! {
         /// The topics.
         pub topics: Vec<ProduceTopic>,
         /// The id of the producer, if the batches belong to a transaction.
-        pub transactional_id: Option<String> where version >= 1,
+        pub transactional_id: Option<String>,
     }
 
     /// The batches for one topic.
@@ -80,14 +80,23 @@ message! {
         pub log_start: Offset,
         /// With `NotLeader`: the current leader.
         pub leader: Option<LeaderHint>,
+        /// The first record because of which the batch is refused.
+        pub refused_record: Option<RefusedRecord> where version >= 2,
+    }
+
+    /// A record because of which its whole batch is refused.
+    #[derive(Copy)]
+    pub struct RefusedRecord {
+        /// Its index in the batch.
+        pub index: u32,
+        /// Whether it is refused because its key has no schema id.
+        pub key_lacks_schema_id: bool,
+        /// Whether it is refused because its value has no schema id.
+        pub value_lacks_schema_id: bool,
     }
 }
 
 impl Request for ProduceRequest {
     const API: Api = Api::Produce;
     type Response = ProduceResponse;
-
-    fn version_needed(&self) -> u16 {
-        u16::from(self.transactional_id.is_some())
-    }
 }

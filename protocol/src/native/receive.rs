@@ -50,7 +50,7 @@ message! {
         pub wait_ms_max: u32,
         /// Whether other jobs may run in the worker's process. The worker then gets no record whose
         /// last attempt follows a crash.
-        pub shares_process: bool where version >= 1,
+        pub shares_process: bool,
     }
 
     /// The verdict on one delivery, whose receipt is the first five fields and `generation`.
@@ -73,7 +73,7 @@ message! {
         pub reason: String,
         /// The generation with which the record was delivered. If the queue has another generation
         /// by now, the error is `LockLost`. Without this field, nothing is compared.
-        pub generation: Option<u32> where version >= 2,
+        pub generation: Option<u32>,
     }
 
     /// The results, which are as durable as a committed offset.
@@ -88,7 +88,7 @@ message! {
         pub is_ready: bool,
         /// Whether a record is held back because of `shares_process`. The worker should finish its
         /// jobs, and then ask for one record without `shares_process`.
-        pub needs_idle_worker: bool where version >= 1,
+        pub needs_idle_worker: bool,
     }
 
     /// The result of one acknowledgement.
@@ -110,8 +110,8 @@ message! {
         /// The offsets of these records, in ascending order.
         pub acquired: Vec<AcquiredRange>,
         /// A number that changes when the queue is reset or created again, and so counts attempts
-        /// anew. None below metadata version 7.
-        pub generation: Option<u32> where version >= 2,
+        /// anew.
+        pub generation: Option<u32>,
     }
 
     /// Consecutive offsets whose receipts differ only in the offset.

@@ -14,8 +14,8 @@ use crate::{
 message! {
     /// Requests the records that a follower lacks.
     ///
-    /// From metadata version 6 on, the highest byte of `session` is the lane. The leader keeps one
-    /// session for each lane of a follower.
+    /// The highest byte of `session` is the lane. The leader keeps one session for each lane of a
+    /// follower.
     pub struct ReplicaFetchRequest {
         /// The follower.
         pub broker: BrokerId,
@@ -149,9 +149,8 @@ message! {
         pub discarded_end: ProducerId,
         /// Complete batches as they are stored; empty if only the offsets have changed.
         pub records: Bytes,
-        /// When these batches and the record before them were appended, oldest first. Empty below
-        /// metadata version 7.
-        pub append_times: Vec<ReplicaAppendTime> where version >= 1,
+        /// When these batches and the record before them were appended, oldest first.
+        pub append_times: Vec<ReplicaAppendTime>,
     }
 
     /// The time from which the retention of some records counts.

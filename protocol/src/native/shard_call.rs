@@ -1,7 +1,7 @@
 //! Calls between brokers: permits, markers and orphans of transactions; saves and dead letters of
 //! queues; the schemas of validated topics.
 //!
-//! The bodies are opaque here. Brokers send them from metadata version 4 on.
+//! The bodies are opaque here.
 
 use bytes::Bytes;
 
@@ -9,8 +9,7 @@ use super::wire::message;
 use super::{Api, Request};
 
 message! {
-    /// Calls a shard on another broker, or a participant of a shard's transaction. Needs metadata
-    /// version 4.
+    /// Calls a shard on another broker, or a participant of a shard's transaction.
     ///
     /// A call and its reply begin with the same `u8`, their kind. A *pair* is a producer id (`i64`)
     /// with an epoch (`i16`), and a *participant* is a topic id with a partition (`i32`). A refusal
@@ -32,8 +31,7 @@ message! {
     /// `broker/service/src/coordinator/messages.rs` declares their fields.
     ///
     /// Kind 8, *list schemas*, asks the leader of `_schemas` for the ids of the schemas that topics
-    /// accept. It needs metadata version 7. `broker/registry/src/validation/listing.rs` declares
-    /// its fields.
+    /// accept. `broker/registry/src/validation/listing.rs` declares its fields.
     ///
     /// Kind 9, *list queue starts*, has a list of shards (`i32`). The reply lists their queues: the
     /// name, the milliseconds until the queue counts as abandoned (`u64`), and a list of

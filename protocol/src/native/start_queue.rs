@@ -7,7 +7,7 @@ message! {
     /// Creates a queue, turns a group without members into a queue, or resets a queue. Send it to
     /// the coordinator. Each partition succeeds or fails on its own.
     ///
-    /// Needs metadata version 5, and the right `read` on the group and on the topics.
+    /// Needs the right `read` on the group and on the topics.
     pub struct StartQueueRequest {
         /// The queue.
         pub group: String,

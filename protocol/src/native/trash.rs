@@ -38,7 +38,7 @@ message! {
     #[derive(Copy)]
     pub struct ListTrashRequest {
         /// A live topic to list as if it had just been deleted.
-        pub assumed: Option<TopicId> where version >= 1,
+        pub assumed: Option<TopicId>,
     }
 
     /// The topics whose former names the caller may describe, sorted by id.
@@ -49,7 +49,7 @@ message! {
         /// The topics.
         pub topics: Vec<TrashEntry>,
         /// Whether the caller lacks the right to restore them.
-        pub is_restore_denied: bool where version >= 1,
+        pub is_restore_denied: bool,
     }
 
     /// A topic in the trash.

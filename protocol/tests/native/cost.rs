@@ -20,20 +20,21 @@ fn batch() -> Bytes {
 }
 
 fn produce_request() -> ProduceRequest {
-    let mut request: ProduceRequest = vectors::named("produce_request").message();
+    let mut request: ProduceRequest = vectors::named("produce_1_request").message();
     request.topics[0].partitions[0].records = batch();
     request
 }
 
 fn fetch_response() -> FetchResponse {
-    let mut response: FetchResponse = vectors::named("fetch_response").message();
+    let mut response: FetchResponse = vectors::named("fetch_2_response").message();
+    response.topics.truncate(1);
     response.topics[0].partitions[0].records = batch();
     response
 }
 
 fn header() -> RequestHeader {
     let api = ProduceRequest::API.number();
-    RequestHeader { api, version: 0, correlation: 1, timeout_ms: 0, tags: Tags::default() }
+    RequestHeader { api, version: 1, correlation: 1, timeout_ms: 0, tags: Tags::default() }
 }
 
 fn check(what: &str, heap: Heap, allocations_max: usize) {
@@ -61,7 +62,8 @@ fn batch_is_received_without_copy() {
         let (_, body) = decode_request_header(frame.slice(4..)).unwrap();
         let decoded = decode_body::<ProduceRequest>(body).unwrap();
         let records = &decoded.topics[0].partitions[0].records;
-        assert_eq!(records.as_ptr(), frame[frame.len() - BATCH_BYTES..].as_ptr());
+        // The absent transactional id follows the batch.
+        assert_eq!(records.as_ptr(), frame[frame.len() - BATCH_BYTES - 1..].as_ptr());
     });
     // Two lists, and the reference counter of the shared frame.
     check("produce request", heap, 3);

@@ -21,14 +21,14 @@ const CONVERSATION: [&str; 11] = [
     "preface",
     "handshake_request",
     "handshake_response",
-    "metadata_request",
-    "metadata_response",
-    "init_producer_request",
-    "init_producer_response",
-    "produce_request",
-    "produce_response",
-    "fetch_request",
-    "fetch_response",
+    "metadata_1_request",
+    "metadata_1_response",
+    "init_producer_1_request",
+    "init_producer_1_response",
+    "produce_1_request",
+    "produce_1_response",
+    "fetch_2_request",
+    "fetch_2_response",
 ];
 
 #[test]
@@ -69,7 +69,7 @@ fn messages() -> Vec<String> {
         let number = api.number();
         let range = api.range();
         let (noun, versions) = match range.version_max {
-            0 => ("version", "0".to_owned()),
+            max if max == range.version_min => ("version", max.to_string()),
             max => ("versions", format!("{} to {max}", range.version_min)),
         };
         let heading = format!("{number} · {api:?} ({noun} {versions})");

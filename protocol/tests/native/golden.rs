@@ -28,11 +28,11 @@ fn batch_in(name: &str, start: usize) -> Bytes {
 }
 
 fn produced_batch() -> Bytes {
-    batch_in("produce_request", 55)
+    batch_in("produce_1_request", 55)
 }
 
 fn fetched_batch() -> Bytes {
-    batch_in("fetch_response", 73)
+    batch_in("fetch_2_response", 79)
 }
 
 #[test]

@@ -47,6 +47,7 @@ fn enumerated_values_are_encoded_as_documented() {
     stands_as(ConfigSource::Default, &[0]);
     stands_as(ConfigSource::Topic, &[1]);
     stands_as(ConfigSource::Broker, &[2]);
+    stands_as(ConfigSource::Cluster, &[3]);
     stands_as(GroupKind::Consumer, &[0]);
     stands_as(GroupKind::Classic, &[1]);
     for (number, state) in (0..).zip(GroupState::ALL) {
@@ -118,8 +119,8 @@ fn undefined_values_are_refused() {
     refused::<Acks>(&[2], 2);
     refused::<Acks>(&[0xfe], -2);
     refused::<Purpose>(&[5], 5);
-    refused::<ConfigSource>(&[3], 3);
-    refused::<GroupKind>(&[2], 2);
+    refused::<ConfigSource>(&[4], 4);
+    refused::<GroupKind>(&[3], 3);
     refused::<GroupState>(&[4], 4);
     refused::<TransactionState>(&[6], 6);
     refused::<MoveAction>(&[3], 3);

@@ -26,8 +26,8 @@ use crate::promotions::PromotedTopic;
 use crate::settings::setting;
 use crate::source::{Setting, Source, SourceError, SourceErrorKind, SourceGroup, SourceTopic};
 
-/// The metadata version that has mirrors.
-const METADATA_VERSION_MIN: u16 = 5;
+/// The lowest metadata version of a target. An older one would drop the jobs of queues.
+const METADATA_VERSION_MIN: u16 = 8;
 /// The most requests about single topics or groups in flight.
 pub(crate) const REQUESTS_MAX: usize = 16;
 

@@ -278,9 +278,11 @@ impl Planning<'_> {
     }
 
     async fn check_space(&mut self) -> Result<(), Failure> {
-        let brokers = self.admin.survey().await?.cluster.brokers;
-        let rooms = brokers.iter().map(|broker| writable_bytes(self.admin, broker));
-        let free: u64 = join_all(rooms).await.into_iter().sum();
+        let overview = self.admin.survey().await?;
+        let brokers = overview.cluster.brokers.iter();
+        let answering = brokers.filter(|broker| !overview.silent.contains(&broker.id));
+        let rooms: Vec<_> = answering.map(|broker| writable_bytes(self.admin, broker)).collect();
+        let free = join_all(rooms).await.into_iter().sum::<Result<u64, _>>()?;
         if self.needed_bytes > free {
             self.preview.warnings.push(format!(
                 "the new mirrors need about {} with their replicas, and the target has {} free; \

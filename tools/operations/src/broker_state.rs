@@ -198,6 +198,7 @@ mod tests {
 
     fn directory(state: &str, reason: &str) -> DescribedDirectory {
         DescribedDirectory {
+            is_full_for_consumers: false,
             id: DirectoryId::NONE,
             path: "/data".to_owned(),
             state: state.to_owned(),

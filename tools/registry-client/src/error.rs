@@ -1,6 +1,6 @@
 //! The reasons why a call to a registry fails, and why a key or value cannot be shown as JSON.
 
-use thalweg_client::{AdminError, CallError};
+use thalweg_client::AdminError;
 use thalweg_schema_formats::SchemaKey;
 
 /// The code with which a cluster without a registry of its own refuses every call.
@@ -36,17 +36,9 @@ impl RegistryError {
         }
     }
 
-    /// For a read: whether the cluster is too old for a registry, or its `_schemas` belongs to
-    /// another registry.
-    pub(crate) fn shows_no_registry(&self) -> bool {
-        match self {
-            Self::Refused { code, .. } => *code == Some(NOT_PERMITTED),
-            Self::Cluster(error) => matches!(
-                **error,
-                AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }
-            ),
-            _ => false,
-        }
+    /// For a read: whether the cluster's `_schemas` belongs to another registry.
+    pub(crate) const fn shows_no_registry(&self) -> bool {
+        matches!(self, Self::Refused { code: Some(NOT_PERMITTED), .. })
     }
 }
 

@@ -77,15 +77,9 @@ impl Coordinators<'_> {
         }
     }
 
-    /// Brokers up to release 0.6.0 only list the transactions that the user may describe.
+    /// Brokers of release 0.6.0 only list the transactions that the user may describe.
     async fn ask_earlier_release(&self) -> Result<ShardCommits, Failure> {
-        let listing = match self.admin.list_transactions(true).await {
-            // The broker's release, or the cluster's metadata version, has no transactions.
-            Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => {
-                return Ok(ShardCommits::default());
-            }
-            listing => listing?,
-        };
+        let listing = self.admin.list_transactions(true).await?;
         if let Some(missing) = listing.missing.first() {
             return Err(unlisted(&missing.error.message));
         }

@@ -337,10 +337,9 @@ async fn has_lost_metadata(admin: &Admin) -> Result<bool, AdminError> {
     Ok(found.problems.iter().any(|problem| problem.code == ProblemKind::MetadataLost.code()))
 }
 
-/// Whether the user lacks the right to check the cluster, or the release lacks the check.
+/// Whether the user lacks the right to check the cluster.
 fn is_check_unavailable(error: &AdminError) -> bool {
     error.code() == Some(ErrorCode::NotAuthorized)
-        || matches!(error, AdminError::Unreachable { last: CallError::Unsupported { .. }, .. })
 }
 
 fn note_newer_format(former: &Manifest, manifest: &Manifest, console: &Console) {

@@ -350,9 +350,6 @@ pub(super) async fn export_access(admin: &Admin) -> Result<Option<ExportedAccess
 async fn describe_settings(admin: &Admin) -> Result<Option<BTreeMap<String, String>>, Failure> {
     let mut settings = match admin.cluster_settings().await {
         Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => return Ok(None),
-        // The broker's release, or the cluster's metadata version, has no such settings.
-        Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => Vec::new(),
-        Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Vec::new(),
         settings => settings?,
     };
     settings.retain(|setting| {
@@ -424,8 +421,7 @@ async fn export_queues(
         }
         let name = &group.group;
         let partitions = match admin.export_queue(name).await {
-            // The broker's release has no exports, or the queue was deleted after it was described.
-            Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => continue,
+            // The queue was deleted after it was described.
             Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => continue,
             exported => exported?,
         };

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::future::join_all;
 use serde::Serialize;
-use thalweg_client::{Admin, AdminError, BrokerId, CallError, ClientBuilder, ClusterSurvey};
+use thalweg_client::{Admin, BrokerId, ClientBuilder, ClusterSurvey};
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::health::{self, Health};
@@ -159,19 +159,9 @@ impl CheckArgs {
     async fn check(&self, admin: &Admin) -> Result<Round, Failure> {
         let overview = admin.survey().await?;
         let result = match self.stop.map(BrokerId::new) {
-            None => Some(Box::pin(health::find(&overview)).await).filter(|it| !it.is_unsupported),
-            Some(stop) => match health::before_stop(&overview, stop).await {
-                Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => None,
-                result => Some(result?),
-            },
+            None => health::find(&overview).await,
+            Some(stop) => health::before_stop(&overview, stop).await?,
         };
-        let result = result.ok_or_else(|| {
-            Failure::failed("no broker that answers runs a release that can check the cluster")
-                .with_hint(
-                    "stop a broker only while `thalweg cluster status` shows 0 \
-                     under-replicated partitions",
-                )
-        })?;
         if let [only] = result.problems.as_slice()
             && only.code == "unknown-broker"
         {

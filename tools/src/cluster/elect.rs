@@ -4,7 +4,6 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::{Admin, AdminError, BrokerId, DescribedPartition, ErrorCode, LeaderChoice};
-use thalweg_cluster::OPERATIONS_SINCE;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 
@@ -66,10 +65,8 @@ impl ElectArgs {
             None => LeaderChoice::Preferred,
             Some(broker) => LeaderChoice::Broker(broker),
         };
-        // Electing a named broker also pins the partition, in clusters whose metadata version has
-        // moves.
-        let pins = matches!(choice, LeaderChoice::Broker(broker) if broker != BrokerId::NONE)
-            && admin.describe_cluster().await?.metadata_version >= OPERATIONS_SINCE;
+        // Electing a named broker also pins the partition.
+        let pins = matches!(choice, LeaderChoice::Broker(broker) if broker != BrokerId::NONE);
         let elected = admin.elect_leader(topic, *partition, choice).await.map_err(failure)?;
         let leader = elected.leader.get();
         let leader_epoch = elected.leader_epoch.get();

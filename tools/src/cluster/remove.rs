@@ -97,8 +97,7 @@ fn refusal(broker: BrokerId, copies: &[LastCopy]) -> Failure {
     );
     let copy = format!(
         "start broker {broker} again, and let other brokers copy them (`thalweg cluster drain \
-         {broker}`, or below metadata version 4 `thalweg topic alter TOPIC --replication-factor \
-         3`). Only if its disks are lost: --force gives up what the others lack"
+         {broker}`). Only if its disks are lost: --force gives up what the others lack"
     );
     let purge = copies.iter().any(|copy| is_name_in_trash(&copy.topic)).then_some(
         "a name __trash.NAME.ID is that of a deleted topic, which `thalweg trash purge NAME` removes for good",

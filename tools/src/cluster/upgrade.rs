@@ -3,7 +3,7 @@
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::{Admin, ClusterUpgrade};
-use thalweg_cluster::{MAINTENANCE_SINCE, SHARE_DISKS, SHARING_SINCE, TIERING_SINCE};
+use thalweg_cluster::{METADATA_VERSION_MIN, SHARE_DISKS};
 use thalweg_command::console::Console;
 use thalweg_config::{Defaults, TRASH_MS};
 use thalweg_operations::failure::Failure;
@@ -45,7 +45,7 @@ impl UpgradeArgs {
         if former == version {
             warn_of_old_controller(&admin, version, console).await;
         }
-        if former >= TIERING_SINCE && former < version {
+        if former < version {
             warn_of_store(&admin, console).await;
         }
         let raises = former < version && !self.dry_run;
@@ -58,12 +58,10 @@ impl UpgradeArgs {
                 ask(console, &question)?;
             }
             admin.upgrade_cluster().await?;
-            if former < MAINTENANCE_SINCE {
-                offer_trash(&admin, console).await;
-            }
         }
-        // Also if the controller has raised the version by itself.
-        if former >= SHARING_SINCE || raises && version >= SHARING_SINCE {
+        // Data of an older release has both switched off, however its version was raised.
+        if former >= METADATA_VERSION_MIN || raises {
+            offer_trash(&admin, console).await;
             offer_sharing(&admin, console).await;
         }
         if console.is_json() {
@@ -84,7 +82,6 @@ impl UpgradeArgs {
     }
 }
 
-/// The raise leaves the trash off, unless a broker's file has chosen a default.
 async fn offer_trash(admin: &Admin, console: &Console) {
     let setting = Defaults::name_of(TRASH_MS);
     if is_set(admin, &setting, "0").await {

@@ -355,12 +355,6 @@ async fn compare_access(
     if names_users {
         let listing = admin.list_access().await?;
         acls = AclDifference::of(wanted, &listing)?;
-        if revokes && listing.caller.is_empty() {
-            return Err(Failure::failed(
-                "--revoke-unlisted must know your own rights, which brokers up to release 0.5 do \
-                 not tell; upgrade them, or use `thalweg acl remove`",
-            ));
-        }
         if revokes {
             kept = acls.revoke_unlisted(wanted, &listing.caller);
         }

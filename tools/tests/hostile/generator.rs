@@ -253,6 +253,7 @@ fn produce(topic: TopicId, records: Vec<u8>) -> Vec<u8> {
 
 /// Encodes a request with a short timeout as a frame.
 pub fn request<R: Request>(correlation: u32, body: &R) -> Vec<u8> {
-    let header = RequestHeader { timeout_ms: 50, ..native_header(R::API.number(), 0, correlation) };
+    let header = native_header(R::API.number(), R::API.range().version_max, correlation);
+    let header = RequestHeader { timeout_ms: 50, ..header };
     request_frame(&header, body).concat()
 }

@@ -123,8 +123,7 @@ impl Directory {
         &self.flusher
     }
 
-    /// Lets the flusher use a journal. From then until a clean stop, earlier releases refuse the
-    /// directory.
+    /// Lets the flusher use a journal with these limits.
     pub fn allow_journal(&self, limits: JournalLimits) {
         self.flusher.allow_journal(&self.dir, limits);
     }
@@ -201,6 +200,12 @@ impl Directory {
         }
     }
 
+    /// Whether it has no space even for the states of groups and queues.
+    pub fn is_full_for_consumers(&self) -> bool {
+        let state = self.dir.state();
+        matches!(state, DirState::ReadOnly(shortage) if !shortage.admits(WritePriority::Coordinator))
+    }
+
     /// The state's name, and the reason for it.
     pub fn state_in_words(&self) -> (&'static str, String) {
         state_in_words(&self.dir.state())
@@ -211,10 +216,9 @@ impl Directory {
 pub fn state_in_words(state: &DirState) -> (&'static str, String) {
     match state {
         DirState::Online => ("online", String::new()),
-        DirState::ReadOnly(shortage) if shortage.admits(WritePriority::Coordinator) => (
-            "read-only",
-            format!("the disk is full: {shortage}; {}", thalweg_problems::CONSUMERS_GO_ON),
-        ),
+        DirState::ReadOnly(shortage) if shortage.admits(WritePriority::Coordinator) => {
+            ("read-only", format!("the disk is full: {shortage}; groups and queues go on"))
+        }
         DirState::ReadOnly(shortage) => ("read-only", format!("the disk is full: {shortage}")),
         DirState::Offline { reason } => ("offline", reason.to_string()),
     }

@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use thalweg_protocol::batch::RefusedRecord;
 use thalweg_schema_formats::SchemaKey;
 
 use super::listing::Subjects;
@@ -73,7 +72,7 @@ pub struct ValidationFailure {
 impl fmt::Display for ValidationFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { part, subjects, first, .. } = self;
-        write!(f, "{} the {part} ", RefusedRecord(*first))?;
+        write!(f, "record {first}: the {part} ")?;
         match self.schema {
             Some(SchemaKey::Id(id)) => write!(f, "has schema id {id}, ")?,
             Some(SchemaKey::Guid(guid)) => write!(f, "has schema guid {guid}, ")?,

@@ -43,6 +43,10 @@ pub enum Hint {
     OldConnection,
     /// The request exceeds a limit that its error code does not name.
     Limit(Limit),
+    /// The first refused record has no schema id in its key.
+    KeyWithoutSchemaId,
+    /// The first refused record has no schema id in its value.
+    ValueWithoutSchemaId,
 }
 
 /// A limit of this broker. Smaller than the name of its setting, which would enlarge every failure.

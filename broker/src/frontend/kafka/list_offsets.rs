@@ -68,9 +68,7 @@ impl Translate for ListOffsetsRequest {
             Reply::new(entries.error_codes, response)
         };
         let asked_ms = if self.timeout_ms > 0 { self.timeout_ms } else { WAIT_MS_MAX };
-        context
-            .begin(Request { items, for_lag: Some(false) }, respond)
-            .within(asked_ms.min(WAIT_MS_MAX))
+        context.begin(Request { items, for_lag: false }, respond).within(asked_ms.min(WAIT_MS_MAX))
     }
 }
 

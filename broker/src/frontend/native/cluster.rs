@@ -35,6 +35,7 @@ fn cluster(response: describe_cluster::Response) -> Reply<native::DescribeCluste
         free_bytes: dir.free_bytes,
         replicas: count(dir.replicas),
         hangs: dir.hangs,
+        is_full_for_consumers: dir.is_full_for_consumers,
     };
     let broker = |described: describe_cluster::DescribedBroker| {
         let (host, port) = endpoint(&described.broker, &response.listener);

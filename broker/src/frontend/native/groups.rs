@@ -85,7 +85,6 @@ impl Translate for native::FetchOffsetsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let Self { group, member, epoch, topics } = self;
         let wants_all = topics.is_none();
-        let version = context.header.version;
         let fetch = FetchOffsets {
             group,
             member,
@@ -101,7 +100,6 @@ impl Translate for native::FetchOffsetsRequest {
         // The request names one group, whose failure is that of the whole request.
         let encode = move |groups: Result<Vec<_>, Failure>, throttle: ThrottleTime<'_>| {
             let items = groups.and_then(|mut groups| groups.pop().unwrap_or(Ok(Vec::new())));
-            let items = items.map(|items| with_known_codes(items, version));
             encoder.encode(items.map(|items| without_negative(items, wants_all)), throttle)
         };
         Decoded::Request(Exchange::new(groups::FetchAllOffsets(vec![fetch]), encode))
@@ -110,17 +108,6 @@ impl Translate for native::FetchOffsetsRequest {
 
 /// The committed offset of one partition.
 type FetchedOffset = (TopicPartition, Result<CommittedOffset, Failure>);
-
-/// Clients of version 0 would give up on `UnstableOffsets`, which they do not know. They ask a
-/// loading coordinator again.
-fn with_known_codes(mut items: Vec<FetchedOffset>, version: u16) -> Vec<FetchedOffset> {
-    for failure in items.iter_mut().filter_map(|(_, result)| result.as_mut().err()) {
-        if version == 0 && failure.code == ErrorCode::UnstableOffsets {
-            failure.code = ErrorCode::CoordinatorLoading;
-        }
-    }
-    items
-}
 
 /// A negative offset, which only Kafka's clients can commit, counts as no offset.
 fn without_negative(mut items: Vec<FetchedOffset>, wants_all: bool) -> Vec<FetchedOffset> {
@@ -278,7 +265,7 @@ pub(super) fn assigned(topic: AssignedTopic) -> native::AssignedTopic {
 
 const fn kind(kind: GroupKind) -> native::GroupKind {
     match kind {
-        // Released clients fail on a third kind, so responses list their queues separately.
+        // Responses list their queues separately.
         GroupKind::Consumer | GroupKind::Queue => native::GroupKind::Consumer,
         GroupKind::Classic => native::GroupKind::Classic,
     }

@@ -3,7 +3,6 @@
 //! Each message implements [`Translate`](request::Translate) in the file of its family, beside the
 //! function that makes its response.
 
-mod aborted;
 mod access;
 mod by_topic;
 mod cluster;

@@ -10,7 +10,6 @@ use thalweg_service::api::logs::{compact_topics, delete_records, leader_epoch, l
 use thalweg_service::api::native_fields::{error, split};
 use thalweg_service::api::{Failure, Hint, fetch, produce};
 
-use super::aborted::without_aborted;
 use super::by_topic::by_topic;
 use super::frames::RequestEffect;
 use super::request::{Decoded, RequestContext, Translate};
@@ -64,10 +63,12 @@ fn produced(response: produce::Response) -> Reply<native::ProduceResponse> {
                 log_append_time: appended.log_append_time,
                 log_start: appended.log_start,
                 leader: None,
+                refused_record: None,
             },
             Err(failure) => native::ProducedPartition {
                 partition: topic_partition.partition,
                 leader: leader(failure.hint),
+                refused_record: refused_record(&failure),
                 error: Some(error(failure)),
                 base_offset: Offset::NONE,
                 log_append_time: TimestampMs::NONE,
@@ -77,6 +78,14 @@ fn produced(response: produce::Response) -> Reply<native::ProduceResponse> {
         |topic, partitions| native::ProducedTopic { topic, partitions },
     );
     Reply::new(codes, native::ProduceResponse { topics })
+}
+
+fn refused_record(failure: &Failure) -> Option<native::RefusedRecord> {
+    Some(native::RefusedRecord {
+        index: u32::try_from(*failure.records.first()?).ok()?,
+        key_lacks_schema_id: failure.hint == Hint::KeyWithoutSchemaId,
+        value_lacks_schema_id: failure.hint == Hint::ValueWithoutSchemaId,
+    })
 }
 
 impl Translate for native::FetchRequest {
@@ -105,8 +114,7 @@ impl Translate for native::FetchRequest {
             items,
             session: None,
         };
-        let respond = if context.header.version < 2 { fetched_without_aborted } else { fetched };
-        let encoder = context.encoder(RequestEffect::Read, respond);
+        let encoder = context.encoder(RequestEffect::Read, fetched);
         Decoded::Request(Exchange::Fetch(Typed::new(call, encoder)))
     }
 }
@@ -117,24 +125,13 @@ fn size(bytes: u32) -> usize {
 }
 
 fn fetched(response: fetch::Response) -> Reply<native::FetchResponse> {
-    fetch_reply(response, false)
-}
-
-/// For versions that cannot list aborted transactions.
-fn fetched_without_aborted(response: fetch::Response) -> Reply<native::FetchResponse> {
-    fetch_reply(response, true)
-}
-
-fn fetch_reply(response: fetch::Response, hides_aborted: bool) -> Reply<native::FetchResponse> {
     let mut slices = LogSlices::default();
     let codes = error_codes(&response.items);
     let topics = by_topic(
         response.items,
-        |topic_partition, outcome| {
-            let answer = outcome.and_then(|fetched| {
-                fetch_succeeded(topic_partition, fetched, hides_aborted, &mut slices)
-            });
-            answer.unwrap_or_else(|failure| fetch_failed(topic_partition, failure))
+        |topic_partition, outcome| match outcome {
+            Ok(fetched) => fetch_succeeded(topic_partition, fetched, &mut slices),
+            Err(failure) => fetch_failed(topic_partition, failure),
         },
         |topic, partitions| native::FetchedTopic { topic, partitions },
     );
@@ -144,11 +141,10 @@ fn fetch_reply(response: fetch::Response, hides_aborted: bool) -> Reply<native::
 fn fetch_succeeded(
     topic_partition: TopicPartition,
     mut fetched: Fetched,
-    hides_aborted: bool,
     slices: &mut LogSlices,
-) -> Result<native::FetchedPartition, Failure> {
+) -> native::FetchedPartition {
     let aborted = std::mem::take(&mut fetched.aborted);
-    let mut answer = native::FetchedPartition {
+    native::FetchedPartition {
         partition: topic_partition.partition,
         error: None,
         high_watermark: fetched.high_watermark,
@@ -159,14 +155,8 @@ fn fetch_succeeded(
         preferred_replica: fetched.preferred_replica,
         last_stable: Some(fetched.last_stable_offset),
         aborted,
-        records: Bytes::new(),
-    };
-    let mut records = fetched.into_records();
-    if hides_aborted && !answer.aborted.is_empty() {
-        records = without_aborted(&records, &answer.aborted)?.into();
+        records: slices.add(fetched.into_records()),
     }
-    answer.records = slices.add(records);
-    Ok(answer)
 }
 
 fn fetch_failed(topic_partition: TopicPartition, failure: Failure) -> native::FetchedPartition {
@@ -215,8 +205,7 @@ impl Translate for native::ListOffsetsRequest {
                 }
             }));
         }
-        let for_lag = (context.header.version >= 1).then_some(self.for_lag);
-        context.read(list_offsets::Request { items, for_lag }, listed)
+        context.read(list_offsets::Request { items, for_lag: self.for_lag }, listed)
     }
 }
 

@@ -111,11 +111,12 @@ pub(crate) fn decode(header: &RequestHeader, body: Reader) -> Result<Decoded, Fa
         return Err(Failure::new(
             ErrorCode::UnsupportedVersion,
             format!(
-                "{} version {} is unknown to this broker, which speaks {} to {}",
+                "{} version {} is unknown to this broker, which speaks {} to {}: upgrade the {}",
                 api.name(),
                 header.version,
                 range.version_min,
-                range.version_max
+                range.version_max,
+                if header.version < range.version_min { "client" } else { "broker" }
             ),
         ));
     }

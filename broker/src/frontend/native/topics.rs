@@ -194,8 +194,20 @@ impl Translate for native::DescribeTopicLimitsRequest {
 
 impl Translate for native::DescribeTopicsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context.read(describe_topics::Request { names: self.names }, described)
+        let respond = if context.header.version < 3 { described_in_version_2 } else { described };
+        context.read(describe_topics::Request { names: self.names }, respond)
     }
+}
+
+/// Version 2 has no source for the cluster's defaults.
+fn described_in_version_2(
+    mut response: describe_topics::Response,
+) -> Reply<native::DescribeTopicsResponse> {
+    let settings = response.topics.iter_mut().flatten().flat_map(|topic| &mut topic.configs);
+    for setting in settings.filter(|setting| setting.source == SettingSource::Cluster) {
+        setting.source = SettingSource::Broker;
+    }
+    described(response)
 }
 
 fn described(response: describe_topics::Response) -> Reply<native::DescribeTopicsResponse> {
@@ -258,8 +270,8 @@ fn config(config: DescribedSetting) -> native::DescribedConfig {
         source: match config.source {
             SettingSource::Default => native::ConfigSource::Default,
             SettingSource::Topic => native::ConfigSource::Topic,
-            // Released clients know no further source.
-            SettingSource::Broker | SettingSource::Cluster => native::ConfigSource::Broker,
+            SettingSource::Broker => native::ConfigSource::Broker,
+            SettingSource::Cluster => native::ConfigSource::Cluster,
         },
         doc: config.doc.trim().to_owned(),
     }

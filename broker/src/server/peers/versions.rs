@@ -2,9 +2,8 @@
 
 use thalweg_protocol::native::{Api, ApiRange};
 
-/// The requests without which two brokers do not accept each other. Earlier releases demand version
-/// 0 of each. This list never grows: a later request is optional, and is sent only once the
-/// metadata version shows that all brokers know it.
+/// The requests without which two brokers do not accept each other. Any other request is optional,
+/// and a new request is sent only once the metadata version shows that all brokers know it.
 const REQUIRED: [Api; 5] =
     [Api::ReplicaFetch, Api::ReplicaSynced, Api::ClusterCall, Api::Probe, Api::ReplicaRead];
 
@@ -15,7 +14,7 @@ pub(super) struct PeerVersions(Vec<(Api, u16)>);
 /// Two releases have no version of a request in common.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "it speaks {api} {theirs}, this release ({release}) speaks versions {min} to {max}; upgrade the older broker of the two",
+    "it speaks {api} {theirs}, this release ({release}) speaks versions {min} to {max}; upgrade the older broker of the two. From a release before 0.6.0, either upgrade all brokers to 0.6.0 first and run `thalweg cluster upgrade`, or stop them all and start them with this release",
     api = api.name(),
     release = env!("CARGO_PKG_VERSION"),
     min = api.range().version_min,
@@ -44,8 +43,7 @@ impl PeerVersions {
         apis.filter_map(version).collect::<Result<_, _>>().map(Self)
     }
 
-    /// The version for requests of kind `api`. Earlier releases answer `list_offsets` without
-    /// announcing it, in its first version.
+    /// The version for requests of kind `api`.
     pub(super) fn of(&self, api: Api) -> u16 {
         let version = self.0.iter().find(|(known, _)| *known == api);
         version.map_or(api.range().version_min, |(_, version)| *version)
@@ -84,12 +82,12 @@ mod tests {
 
     #[test]
     fn earlier_release_may_lack_a_later_request() {
-        let first_release =
-            REQUIRED.map(|api| ApiRange { api: api.number(), version_min: 0, version_max: 0 });
-        assert!(PeerVersions::common(&first_release).is_ok());
+        let required = REQUIRED.map(Api::range);
+        assert!(PeerVersions::common(&required).is_ok());
         let with_later = REQUIRED.into_iter().chain([Api::Voters]);
-        let versions = PeerVersions::of_requests(with_later, &first_release);
-        assert_eq!(versions, Ok(PeerVersions(REQUIRED.map(|api| (api, 0)).into())));
+        let versions = PeerVersions::of_requests(with_later, &required);
+        let newest = REQUIRED.map(|api| (api, api.range().version_max));
+        assert_eq!(versions, Ok(PeerVersions(newest.into())));
     }
 
     #[test]

@@ -5,5 +5,4 @@ mod ending;
 mod lost_responses;
 mod offsets;
 mod proxy;
-mod released_readers;
 mod setup;

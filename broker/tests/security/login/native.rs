@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use thalweg_config::{AccessMode, TlsMode};
-use thalweg_harness::raw::{handshake, native_frame};
+use thalweg_harness::raw::{handshake, newest_frame};
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::frame::{decode_body, decode_response_header};
 use thalweg_protocol::native::{
@@ -18,7 +18,7 @@ use super::wire::{LoginConnection, StartedLogin, admin_login, token, with_issuer
 type Answer<T> = Result<(T, Option<LoggedIn>), ErrorCode>;
 
 async fn call<R: Request>(wire: &mut LoginConnection, request: &R) -> Answer<R::Response> {
-    wire.write(&native_frame(0, request).concat()).await;
+    wire.write(&newest_frame(request).concat()).await;
     let (header, body) = decode_response_header(wire.frame().await.unwrap()).unwrap();
     match header.error {
         Some(error) => Err(error.code),

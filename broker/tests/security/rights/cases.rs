@@ -3,7 +3,7 @@
 
 use thalweg_cluster::OFFSETS_TOPIC;
 use thalweg_config::AccessMode;
-use thalweg_harness::raw::{Connection, kafka_frame, native_frame, native_response};
+use thalweg_harness::raw::{Connection, kafka_frame, native_response, newest_frame};
 use thalweg_harness::{until_async, within};
 use thalweg_protocol::access::Operation::{All, Create, Describe, DescribeConfigs, Read, Write};
 use thalweg_protocol::access::ResourceKind::{Group, Topic};
@@ -86,13 +86,14 @@ async fn revocation_applies_to_a_waiting_fetch() {
     let mut setup = RightsSetup::start(AccessMode::Enforce).await;
     let topic = setup.topic("orders").await;
     setup.set_acls([allow(Read, Topic, "orders")]).await;
-    setup.native.send(&native_frame(0, &fetch(topic, 1, 60_000))).await;
+    setup.native.send(&newest_frame(&fetch(topic, 1, 60_000))).await;
     // Requests begin in their order, so the fetch waits once this one has its response.
     setup.native.native(&fetch(topic, 0, 0)).await.unwrap();
     setup.set_acls([]).await;
     setup.append(topic).await;
     let frame = setup.native.receive().await.unwrap();
-    let fetched = native_response::<native::FetchRequest>(0, frame).unwrap();
+    let version = native::Api::Fetch.range().version_max;
+    let fetched = native_response::<native::FetchRequest>(version, frame).unwrap();
     let partition = &fetched.topics[0].partitions[0];
     assert_eq!(code(partition.error.as_ref()), Some(ErrorCode::NotAuthorized));
     assert!(partition.records.is_empty());
@@ -142,7 +143,7 @@ async fn new_password_ends_a_waiting_fetch() {
     let topic = setup.topic("orders").await;
     setup.set_acls([allow(Read, Topic, "orders")]).await;
     let mut reader = Connection::native_login(&setup.broker.address(), USER, PASSWORD).await;
-    reader.send(&native_frame(0, &fetch(topic, 1, 60_000))).await;
+    reader.send(&newest_frame(&fetch(topic, 1, 60_000))).await;
     reader.native(&fetch(topic, 0, 0)).await.unwrap();
     let change =
         native::AccessChange::SetPassword { user: USER.to_owned(), password: "new".into() };

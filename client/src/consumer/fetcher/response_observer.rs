@@ -61,10 +61,6 @@ impl ResponseObserver {
 }
 
 impl Watcher for ResponseObserver {
-    fn begin(&mut self, version: u16) {
-        self.scanner = FetchScanner::in_version(version);
-    }
-
     fn see(&mut self, arrived: &[u8], length: usize) -> bool {
         match self.scanner.scan(arrived, length) {
             FetchScan::TooEarly => true,

@@ -58,12 +58,6 @@ struct Counter {
 }
 
 impl Watcher for Counter {
-    fn begin(&mut self, version: u16) {
-        if let Some(inner) = &mut self.inner {
-            inner.begin(version);
-        }
-    }
-
     fn see(&mut self, arrived: &[u8], length: usize) -> bool {
         self.arrivals.0.fetch_add(1, Ordering::Relaxed);
         self.inner.take_if(|inner| !inner.see(arrived, length));

@@ -136,7 +136,9 @@ impl Sender {
         let code = match error {
             CallError::Refused { error, .. } => error.code,
             CallError::TooLarge { .. } => ErrorCode::BatchTooLarge,
-            CallError::Unsupported { .. } => ErrorCode::UnsupportedVersion,
+            CallError::BrokerTooOld { .. } | CallError::Unsupported { .. } => {
+                ErrorCode::UnsupportedVersion
+            }
             _ => ErrorCode::OutcomeUnknown,
         };
         let result = BatchResult::Error(ApiError::new(code, error.to_string()));

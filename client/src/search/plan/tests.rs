@@ -4,6 +4,7 @@ use thalweg_protocol::batch::{Headers, Record};
 use thalweg_protocol::native::OffsetRange;
 
 use super::*;
+use crate::error::{AdminError, CallError};
 
 const LOG_END: i64 = 60;
 const DAMAGED: std::ops::Range<i64> = 20..27;
@@ -58,7 +59,9 @@ fn run(plan: &mut SearchPlan, rng: &mut Rng) -> Vec<(i32, i64)> {
         }
         let step = in_flight.swap_remove(rng.usize(..in_flight.len()));
         if rng.u8(..10) == 0 {
-            plan.failed(step.partition, GapReason::OlderBroker);
+            let error =
+                AdminError::after("search", 1, std::time::Duration::ZERO, CallError::NoLeader);
+            plan.failed(step.partition, GapReason::Unavailable(Box::new(error)));
         } else {
             let page = plan.answered(step.partition, respond(step, rng.i64(1..30)));
             found.extend(page.hits.iter().map(|hit| (page.partition.get(), hit.offset.get())));

@@ -44,29 +44,9 @@ pub enum FetchScan {
     Unusable,
 }
 
-impl FetchScan {
-    /// The former name of [`Self::Unusable`].
-    #[deprecated(note = "renamed to `Unusable`")]
-    #[expect(non_upper_case_globals, reason = "stands for the former variant")]
-    pub const Hopeless: Self = Self::Unusable;
-}
-
-/// The former name of [`NextOffset`].
-#[deprecated(note = "renamed to `NextOffset`")]
-pub type GoesOn = NextOffset;
-
-/// The former name of [`FetchScan`].
-#[deprecated(note = "renamed to `FetchScan`")]
-pub type Look = FetchScan;
-
-/// The former name of [`FetchScanner`].
-#[deprecated(note = "renamed to `FetchScanner`")]
-pub type Arriving = FetchScanner;
-
 /// Scans one fetch response while it arrives.
 #[derive(Debug)]
 pub struct FetchScanner {
-    version: u16,
     /// Everything below was scanned; may be beyond the received bytes.
     at: usize,
     element: Element,
@@ -89,7 +69,6 @@ enum Element {
 impl Default for FetchScanner {
     fn default() -> Self {
         Self {
-            version: 0,
             at: 0,
             element: Element::Header,
             topics_left: 0,
@@ -102,11 +81,6 @@ impl Default for FetchScanner {
 }
 
 impl FetchScanner {
-    /// A scanner for the response to a request of this version. The default is version 0.
-    pub fn in_version(version: u16) -> Self {
-        Self { version, ..Self::default() }
-    }
-
     /// Scans the received part of a response with `length` bytes, both without the length field.
     /// Any result but [`FetchScan::TooEarly`] is final.
     pub fn scan(&mut self, arrived: &[u8], length: usize) -> FetchScan {
@@ -119,12 +93,6 @@ impl FetchScanner {
                 return result;
             }
         }
-    }
-
-    /// The former name of [`Self::scan`].
-    #[deprecated(note = "renamed to `scan`")]
-    pub fn look(&mut self, arrived: &[u8], length: usize) -> FetchScan {
-        self.scan(arrived, length)
     }
 
     /// Scans the next header; returns a result if that ends the scan.
@@ -179,13 +147,9 @@ impl FetchScanner {
                 }
                 let _ = Option::<EpochEnd>::decode(reader, what)?;
                 let _ = Option::<LeaderHint>::decode(reader, what)?;
-                if self.version >= 1 {
-                    let _ = Option::<BrokerId>::decode(reader, what)?;
-                }
-                if self.version >= 2 {
-                    let _ = Option::<Offset>::decode(reader, what)?;
-                    let _ = Vec::<AbortedTransaction>::decode(reader, what)?;
-                }
+                let _ = Option::<BrokerId>::decode(reader, what)?;
+                let _ = Option::<Offset>::decode(reader, what)?;
+                let _ = Vec::<AbortedTransaction>::decode(reader, what)?;
                 let records_bytes = reader.u32(what)?;
                 self.partitions_left = self.partitions_left.saturating_sub(1);
                 Ok(Some(usize::try_from(records_bytes).unwrap_or(usize::MAX)))

@@ -400,7 +400,7 @@ impl<'a> Pass<'a> {
         for (group, answer) in groups.iter().zip(answers) {
             match answer {
                 Ok(read) => {
-                    self.check_for_promotion(group, &read).await?;
+                    self.check_for_promotion(group, &read)?;
                     self.check_stable(&group.name, &read);
                     for offset in read.offsets {
                         theirs.extend(self.take_offset(group, offset, round));
@@ -417,7 +417,7 @@ impl<'a> Pass<'a> {
     }
 
     /// In a promotion, notes the reason why a group will not continue exactly where it is.
-    async fn check_for_promotion(
+    fn check_for_promotion(
         &mut self,
         group: &SourceGroup,
         read: &GroupOffsets,
@@ -433,7 +433,7 @@ impl<'a> Pass<'a> {
             let moves = wanted.is_some() && !self.context.options.scope.excludes_group(name);
             self.inexact.insert(name.clone(), moves.then(|| Shortfall::NoMirror(topic.clone())));
         } else if group.kind == GroupKind::Share
-            && !queues::copies_entries(self.context, read).await?
+            && read.offsets.iter().any(|offset| offset.entries.is_none())
         {
             self.inexact.insert(name.clone(), wanted.map(|_| Shortfall::NoEntries));
         }

@@ -12,9 +12,6 @@ use thalweg_protocol::native::job_checksum;
 use crate::context::Context;
 use crate::source::{GroupOffsets, SourceGroup};
 
-/// The metadata version from which a target stores the entries of queues.
-const ENTRIES_SINCE: u16 = 6;
-
 /// The commit metadata of a queue whose entries were cut, which equals no digest.
 pub(super) const PARTIAL: &str = "entries:partial";
 
@@ -25,17 +22,6 @@ pub(crate) fn digest(entries: &[u8]) -> String {
     } else {
         format!("entries:{:016x}", job_checksum(None, Some(entries)))
     }
-}
-
-/// Whether the source has exported all entries of a queue, and the target stores them.
-pub(super) async fn copies_entries(
-    context: &Context,
-    queue: &GroupOffsets,
-) -> Result<bool, Failure> {
-    if queue.offsets.iter().any(|it| it.entries.is_none()) {
-        return Ok(false);
-    }
-    Ok(context.admin.describe_cluster().await?.metadata_version >= ENTRIES_SINCE)
 }
 
 /// Copies all settings, but keeps a pause that an operator has set in the target.

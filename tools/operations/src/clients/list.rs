@@ -155,14 +155,13 @@ pub fn list<'a>(
 }
 
 /// The heaviest writers and readers of a topic, at the brokers that respond. `None` if the user may
-/// not describe the cluster, or if a broker runs an earlier release.
+/// not describe the cluster.
 pub async fn of_topic(admin: &Admin, topic: &str) -> Option<Vec<ShownClient>> {
     let mut query = ClientQuery::default();
     query.topic = Some(topic.to_owned());
     query.limit = Some(OF_TOPIC_CLIENTS_MAX);
     let listing = tokio::time::timeout(OF_TOPIC_MAX, Box::pin(admin.list_clients(&query)));
-    let ClientListing { clients, unsupported, .. } = listing.await.ok()?.ok()?;
-    unsupported.is_empty().then(|| clients.into_iter().map(ShownClient::of).collect())
+    Some(listing.await.ok()?.ok()?.clients.into_iter().map(ShownClient::of).collect())
 }
 
 pub(crate) fn arranged(
@@ -189,7 +188,6 @@ fn gap(listing: &ClientListing) -> Option<String> {
     };
     let reasons = [
         of_brokers(&listing.silent, "there is no answer from"),
-        of_brokers(&listing.unsupported, "release 0.6.0 or later is needed on"),
         (listing.omitted > 0).then(omitted),
     ];
     let reasons: Vec<String> = reasons.into_iter().flatten().collect();
@@ -251,9 +249,7 @@ mod tests {
         let mut listing = ClientListing::default();
         assert_eq!(gap(&listing), None);
         listing.silent = vec![BrokerId::new(2)];
-        listing.unsupported = vec![BrokerId::new(3), BrokerId::new(4)];
-        let expected = "clients are missing from the list: there is no answer from broker 2; \
-            release 0.6.0 or later is needed on brokers 3,4";
+        let expected = "clients are missing from the list: there is no answer from broker 2";
         assert_eq!(gap(&listing).as_deref(), Some(expected));
     }
 }

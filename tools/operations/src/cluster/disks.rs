@@ -11,7 +11,7 @@ use thalweg_client::{
     Admin, ClusterSurvey, DescribedBroker, DescribedDirectory, DiskContent, TopicSpace,
 };
 
-use super::single_broker::{find_broker, why_unanswered};
+use super::single_broker::find_broker;
 use crate::broker_state::Fullness;
 use crate::sorting::{sort_by, sort_by_key};
 use crate::{Failure, values};
@@ -155,7 +155,7 @@ async fn contents_of(
     if overview.silent.contains(&broker.id) {
         return Err("it does not answer".to_owned());
     }
-    overview.admin.disk_contents(broker).await.map_err(|error| why_unanswered(broker, error))
+    overview.admin.disk_contents(broker).await.map_err(|error| Failure::from(error).into_text())
 }
 
 impl ShownDisk {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use thalweg_client::{
     Admin, BrokerId, ClusterSurvey, DescribedBroker, DescribedDirectory, DescribedTopic,
 };
-use thalweg_config::{DISK_FULL_PERCENT, default_free_bytes_min};
+use thalweg_config::DISK_FULL_PERCENT;
 use thalweg_problems::Racks;
 
 use super::racks::{FuturePlacement, rack_warnings, racks_of};
@@ -73,7 +73,7 @@ async fn forecast(
         }
         let own = placements.iter().filter(|it| it.future.brokers.contains(&other.id));
         let bytes =
-            room_for_replicas(own.map(|it| it.bytes).sum(), writable_bytes(admin, other).await);
+            room_for_replicas(own.map(|it| it.bytes).sum(), writable_bytes(admin, other).await?);
         notes.push(format!("broker {} has room for {}", other.id, values::size(bytes)));
         room.insert(other.id, bytes);
     }
@@ -116,19 +116,16 @@ fn placements(topics: &[DescribedTopic]) -> Vec<Placement<'_>> {
     placements
 }
 
-/// The bytes until all disks of the broker are read-only. If the broker does not describe its
-/// disks, each directory counts as a disk with the default reserve.
-pub async fn writable_bytes(admin: &Admin, broker: &DescribedBroker) -> u64 {
-    let contents = admin.disk_contents(broker).await.unwrap_or_default();
+/// The bytes until all disks of the broker are read-only.
+pub async fn writable_bytes(admin: &Admin, broker: &DescribedBroker) -> Result<u64, Failure> {
+    let contents = admin.disk_contents(broker).await?;
     let with_disk = |directory: &DescribedDirectory| {
-        let content = contents.iter().find(|content| content.directory == directory.id);
-        let default = default_free_bytes_min(directory.total_bytes).bytes();
-        let reserve = content.map_or(default, |content| content.free_bytes_min);
-        let disk = content.and_then(|content| content.shares_with).unwrap_or(directory.id);
-        (disk, directory.free_bytes.saturating_sub(reserve))
+        let content = contents.iter().find(|content| content.directory == directory.id)?;
+        let disk = content.shares_with.unwrap_or(directory.id);
+        Some((disk, directory.free_bytes.saturating_sub(content.free_bytes_min)))
     };
     let online = broker.directories.iter().filter(|it| it.state == "online");
-    online.map(with_disk).collect::<BTreeMap<_, _>>().into_values().sum()
+    Ok(online.filter_map(with_disk).collect::<BTreeMap<_, _>>().into_values().sum())
 }
 
 /// The bytes that the balancer may still add to a broker whose replicas have `log_bytes`.

@@ -4,11 +4,9 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use thalweg_client::{
-    Admin, BrokerId, ClusterSurvey, DescribedBroker, Moves, OfflineReplica, ReplicatedTopic,
-    VoterAttendance,
+    Admin, BrokerId, ClusterSurvey, DescribedBroker, Moves, ReplicatedTopic, VoterAttendance,
 };
 
-use super::older_brokers;
 use super::progress::{CatchUp, catch_up};
 use crate::broker_state::BrokerState;
 use crate::failure::Failure;
@@ -16,9 +14,6 @@ use crate::health::{self, Health, attendance};
 
 /// The time between two samples from which the speed of lagging replicas is computed.
 const SAMPLE: Duration = Duration::from_millis(500);
-
-/// From this metadata version on, all brokers list their own problems.
-const LISTS_PROBLEMS_SINCE: u16 = 6;
 
 /// The state of a cluster.
 #[derive(Clone, Debug)]
@@ -47,17 +42,13 @@ impl Inspection {
 pub fn inspect(admin: &Admin) -> BoxFuture<'_, Result<Inspection, Failure>> {
     Box::pin(async move {
         let overview = admin.survey().await?;
-        let (mut health, lagging, voters, moves) = tokio::join!(
+        let (health, behind, voters, moves) = tokio::join!(
             health::find(&overview),
             look_twice(&overview),
             attendance(&overview),
             moves(&overview)
         );
-        let (behind, offline) = lagging?;
-        if overview.cluster.metadata_version < LISTS_PROBLEMS_SINCE {
-            older_brokers::complete(&mut health, &overview, &offline).await;
-        }
-        Ok(Inspection { overview, health, behind, voters: voters?, moves })
+        Ok(Inspection { overview, health, behind: behind?, voters: voters?, moves })
     })
 }
 
@@ -69,22 +60,19 @@ async fn moves(overview: &ClusterSurvey) -> Option<Moves> {
     overview.admin.describe_moves().await.ok()
 }
 
-/// Takes two samples and returns the brokers with lagging replicas, and the offline replicas among
-/// those.
-async fn look_twice(
-    overview: &ClusterSurvey,
-) -> Result<(Vec<CatchUp>, Vec<OfflineReplica>), Failure> {
+/// Takes two samples and returns the brokers with lagging replicas.
+async fn look_twice(overview: &ClusterSurvey) -> Result<Vec<CatchUp>, Failure> {
     let admin = &overview.admin;
     if overview.cluster.brokers.len() <= 1 {
-        return Ok((Vec::new(), Vec::new()));
+        return Ok(Vec::new());
     }
     let first = admin.describe_replicas(None, true).await?;
     if first.is_empty() {
-        return Ok((Vec::new(), Vec::new()));
+        return Ok(Vec::new());
     }
     tokio::time::sleep(SAMPLE).await;
     let second: Vec<ReplicatedTopic> = admin.describe_replicas(None, true).await?;
     let names = second.iter().map(|topic| topic.name.clone()).collect();
     let offline = admin.offline_replicas(Some(names)).await?;
-    Ok((catch_up(&first, &second, SAMPLE, &offline), offline))
+    Ok(catch_up(&first, &second, SAMPLE, &offline))
 }

@@ -8,7 +8,6 @@ mod drain;
 mod full_disks;
 mod inspection;
 mod moves;
-mod older_brokers;
 mod progress;
 mod racks;
 mod report;

@@ -16,7 +16,6 @@ use thalweg_units::timestamp;
 use super::disks::{DiskList, DiskOrder};
 use super::inspection::{Inspection, inspect};
 use super::moves::MoveList;
-use super::single_broker::why_unanswered;
 use super::status::ClusterStatus;
 use crate::clock::wall_clock;
 use crate::groups::{self, GroupOrder, GroupSummary};
@@ -175,7 +174,7 @@ async fn ask_broker(
     let mut missing = Vec::new();
     let mut lack = |subject: &str, error: AdminError| {
         let part = format!("the {subject} of broker {}", broker.id);
-        missing.push(MissingPart { part, reason: why_unanswered(broker, error) });
+        missing.push(MissingPart { part, reason: Failure::from(error).into_text() });
     };
     for setting in settings.map_err(|error| lack("settings", error)).unwrap_or_default() {
         // A broker does not check the form of a URL that it does not use.

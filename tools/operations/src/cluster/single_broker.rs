@@ -1,6 +1,6 @@
-//! Helpers for questions that only one broker can answer.
+//! Finds the broker for a question that only one broker can answer.
 
-use thalweg_client::{AdminError, CallError, ClusterSurvey, DescribedBroker};
+use thalweg_client::{ClusterSurvey, DescribedBroker};
 
 use crate::{Failure, FailureKind, values};
 
@@ -11,11 +11,4 @@ pub(super) fn find_broker(overview: &ClusterSurvey, id: i32) -> Result<&Describe
         let text = format!("there is no broker {id}; the brokers are {known}");
         Failure::new(FailureKind::NotFound, text)
     })
-}
-
-pub(super) fn why_unanswered(broker: &DescribedBroker, error: AdminError) -> String {
-    if let AdminError::Unreachable { last: CallError::Unsupported { .. }, .. } = error {
-        return format!("its release {} lacks the request; upgrade it", broker.version);
-    }
-    Failure::from(error).into_text()
 }

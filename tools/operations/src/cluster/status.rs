@@ -30,7 +30,7 @@ pub struct ClusterStatus {
     /// The number of partitions that refuse writes with `acks=all`.
     pub partitions_below_min_isr: u32,
     pub topics_with_one_replica: u32,
-    /// Null if only brokers of an earlier release answer.
+    /// Null if the cluster lists no broker.
     pub metadata_version: Option<u16>,
     /// Whether the upgraded brokers can still return to the earlier release.
     pub can_downgrade: Option<bool>,

@@ -13,16 +13,12 @@ pub struct MetadataVersions {
 }
 
 impl MetadataVersions {
-    /// `None` if a broker of an earlier release has described the cluster.
+    /// `None` if the cluster lists no broker.
     pub fn of(cluster: &ClusterDescription) -> Option<Self> {
         let supported = || cluster.brokers.iter().map(|broker| broker.metadata_version_max);
         let of_all = supported().min()?;
         let of_newest = supported().max()?;
-        (cluster.metadata_version > 0).then_some(Self {
-            cluster: cluster.metadata_version,
-            of_all,
-            of_newest,
-        })
+        Some(Self { cluster: cluster.metadata_version, of_all, of_newest })
     }
 
     /// Whether a broker runs a release whose metadata version the cluster does not use yet.

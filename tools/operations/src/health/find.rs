@@ -7,14 +7,13 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use thalweg_client::{Admin, AdminError, BrokerId, CallError, ClusterProblem, ClusterSurvey};
+use thalweg_client::{Admin, AdminError, BrokerId, ClusterProblem, ClusterSurvey};
 use thalweg_problems::{Problem, ProblemKind};
 use tokio::time::timeout;
 
 use super::list::Health;
-use super::{clocks, defaults, disk_contents, headline, mirrors, racks, voters};
+use super::{clocks, disk_contents, headline, mirrors, racks, voters};
 use crate::broker_state::{BrokerState, offline_directories};
-use crate::released_wording::broker_of_problem;
 
 /// The brokers' check takes up to 4 s, and may first wait for other checks.
 const CHECK_MAX: Duration = Duration::from_secs(10);
@@ -33,26 +32,18 @@ pub async fn ask_and_find(admin: &Admin) -> Health {
 /// All problems of the cluster. Never fails: a question without an answer is an entry.
 pub fn find(overview: &ClusterSurvey) -> BoxFuture<'_, Health> {
     Box::pin(async move {
-        let (checked, attendance, differences, obstacles) = tokio::join!(
+        let (checked, attendance, obstacles) = tokio::join!(
             timeout(CHECK_MAX, overview.problems(None)),
             ask("the voters", voters::attendance(overview)),
-            ask("the defaults", async { Ok::<_, String>(defaults::differences(overview).await) }),
             ask("the balancer", obstacles(overview)),
         );
         let mut problems = Vec::new();
-        let mut is_unsupported = false;
         match checked {
             Ok(Ok(checked)) => {
-                problems.extend(checked.problems.into_iter().map(with_remedy_and_broker));
+                problems.extend(checked.problems.into_iter().map(problem_of));
                 let of_mirrors =
                     ask("the mirrors", mirrors::problems(overview, checked.mirrors)).await;
                 problems.extend(entries(of_mirrors));
-            }
-            Ok(Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. })) => {
-                is_unsupported = true;
-                let message = "no broker that answers runs a release that can check the cluster";
-                let problem = Problem::new(ProblemKind::PartlyChecked, message);
-                problems.push(problem.with_remedy("upgrade the brokers"));
             }
             Ok(Err(error)) => problems.push(not_checked(&error.to_string())),
             Err(_) => problems.push(not_checked(&format!("no answer within {CHECK_MAX:?}"))),
@@ -71,7 +62,6 @@ pub fn find(overview: &ClusterSurvey) -> BoxFuture<'_, Health> {
         }
         name_offline_directories(&mut problems, overview);
         disk_contents::add_to(&mut problems, overview).await;
-        problems.extend(entries(differences));
         problems.extend(clocks::problems(&overview.clocks, overview.cluster.controller));
         problems.extend(entries(obstacles));
         let headline =
@@ -79,7 +69,7 @@ pub fn find(overview: &ClusterSurvey) -> BoxFuture<'_, Health> {
         problems.extend(attendance.map_or_else(Some, |it| voters::problem(&it)));
         let health = Health::from_iter(problems);
         let rack_survival = racks::survival(&health, &overview.cluster.brokers);
-        Health { headline, rack_survival, is_unsupported, ..health }
+        Health { headline, rack_survival, ..health }
     })
 }
 
@@ -87,7 +77,7 @@ pub fn find(overview: &ClusterSurvey) -> BoxFuture<'_, Health> {
 /// problems do not count.
 pub async fn before_stop(overview: &ClusterSurvey, stop: BrokerId) -> Result<Health, AdminError> {
     let checked = overview.problems(Some(stop)).await?;
-    let mut problems: Vec<_> = checked.problems.into_iter().map(with_remedy_and_broker).collect();
+    let mut problems: Vec<_> = checked.problems.into_iter().map(problem_of).collect();
     for state in broker_states(overview) {
         replace(&mut problems, state);
     }
@@ -115,15 +105,8 @@ fn not_checked(reason: &str) -> Problem {
     Problem::new(ProblemKind::NotChecked, format!("no broker has checked the cluster: {reason}"))
 }
 
-/// Adds the remedy and the broker, which older brokers do not report.
-fn with_remedy_and_broker(reported: ClusterProblem) -> Problem {
+fn problem_of(reported: ClusterProblem) -> Problem {
     let ClusterProblem { code, is_warning, broker, message, remedy, topics, .. } = reported;
-    let Some(remedy) = remedy else {
-        let remedy = ProblemKind::from_code(&code).map_or_default(ProblemKind::remedy);
-        let named = broker_of_problem(&message);
-        let problem = Problem { code, is_warning, broker, message, remedy: remedy.into(), topics };
-        return named.into_iter().fold(problem, Problem::of_broker);
-    };
     Problem { code, is_warning, broker, message, remedy, topics }
 }
 

@@ -57,10 +57,9 @@ fn silent_controller(cluster: &ClusterDescription, silent: &[BrokerId]) -> Optio
     })
 }
 
-/// The warning that no broker has current metadata, although the voters answer this client. Older
-/// releases do not tell.
+/// The warning that no broker has current metadata, although the voters answer this client.
 fn unconfirmed(cluster: &ClusterDescription) -> Option<String> {
-    (cluster.metadata_version > 0 && !cluster.is_current).then(|| {
+    (!cluster.is_current).then(|| {
         format!(
             "NO CONTROLLER: no broker has contact with broker {} as the controller. If this lasts, check the network \
              between the voters, and their disks. The states below are the last known ones.\n",
@@ -78,7 +77,7 @@ mod tests {
     /// The headline for three brokers, of which the first one is the controller.
     fn said(answering: &[i32], silent: &[i32], is_current: bool) -> Option<String> {
         let cluster = samples::cluster((1..=3).map(|id| samples::broker(id, "online")).collect());
-        let cluster = ClusterDescription { metadata_version: 3, is_current, ..cluster };
+        let cluster = ClusterDescription { is_current, ..cluster };
         let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId::new).collect();
         let voters = VoterAttendance { answering: ids(answering), silent: ids(silent) };
         headline(&cluster, &voters.silent, Some(&voters))

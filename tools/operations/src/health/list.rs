@@ -23,9 +23,6 @@ pub struct Health {
     /// Says that the cluster survives the loss of any one rack. Otherwise a warning says why not.
     #[serde(skip)]
     pub rack_survival: Option<String>,
-    /// Whether no broker that answers runs a release that can check the cluster.
-    #[serde(skip)]
-    pub is_unsupported: bool,
 }
 
 /// Something that an operator should solve or know of.

@@ -9,29 +9,22 @@ use crate::failure::Failure;
 use crate::migration::{self, CopyState, MigrationFinding, MirrorStatus, STATE_TOPIC};
 use crate::values;
 
-/// The first metadata version with mirrors.
-const MIRRORS_SINCE: u16 = 5;
-
 /// The alert about a mirror fires at the same delay.
 const DELAY_MS_MAX: i64 = 60_000;
 
 /// The number of mirrors that a message names. It counts the others.
 const NAMED_MAX: usize = 3;
 
-/// `count` is the number of all mirrors, if the brokers tell it.
-pub(super) async fn problems(
-    overview: &ClusterSurvey,
-    count: Option<u32>,
-) -> Result<Vec<Problem>, String> {
-    if count == Some(0) || overview.cluster.metadata_version < MIRRORS_SINCE {
+/// `count` is the number of all mirrors.
+pub(super) async fn problems(overview: &ClusterSurvey, count: u32) -> Result<Vec<Problem>, String> {
+    if count == 0 {
         return Ok(Vec::new());
     }
     // The times of the reports are a broker's, so this machine's clock must not judge them.
     let now = overview.cluster.time_ms.map_or_else(wall_clock, TimestampMs::new);
     let status =
         migration::status_at(&overview.admin, &[], now).await.map_err(Failure::into_text)?;
-    let mut problems =
-        judge(&status.topics, count.and_then(|count| count.try_into().ok()).unwrap_or(0));
+    let mut problems = judge(&status.topics, count.try_into().unwrap_or(0));
     if !status.topics.is_empty() {
         problems.extend(incomplete(
             &migration::findings(&overview.admin).await.map_err(Failure::into_text)?,

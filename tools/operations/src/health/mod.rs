@@ -10,7 +10,6 @@
 //! After a restart, a range that a log marks as lost is listed only once a reader has met it.
 
 pub(crate) mod clocks;
-mod defaults;
 mod disk_contents;
 mod find;
 mod headline;

@@ -7,9 +7,6 @@ use super::list::Health;
 use crate::cluster::racks_of;
 use crate::values;
 
-/// The metadata version of the first release whose brokers check the racks.
-const CHECKED_SINCE: u16 = 8;
-
 /// With one of these warnings, some partitions or voters may not survive.
 const RESERVATIONS: [ProblemKind; 6] = [
     ProblemKind::RackNotSpared,
@@ -25,7 +22,6 @@ pub(super) fn survival(health: &Health, brokers: &[DescribedBroker]) -> Option<S
     let racks = racks_of(brokers);
     let is_proven = health.passes()
         && racks.losable().next().is_some()
-        && brokers.iter().all(|broker| broker.metadata_version_max >= CHECKED_SINCE)
         && RESERVATIONS.iter().all(|kind| !health.warnings.iter().any(|it| it.is(*kind)));
     let names = values::names(racks.losable().map(values::printable));
     is_proven.then(|| format!("it survives the loss of any one rack: {names}"))

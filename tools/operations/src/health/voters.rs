@@ -1,21 +1,15 @@
 //! Counts the voters that answer. Voters are the brokers that keep the metadata and elect the
 //! controller, which takes a majority of them.
 
-use thalweg_client::{AdminError, BrokerId, CallError, ClusterSurvey, VoterAttendance};
+use thalweg_client::{AdminError, BrokerId, ClusterSurvey, VoterAttendance};
 use thalweg_problems::{Problem, ProblemKind};
 
-/// The voters that have answered. In a cluster of one broker, or of a release without voters, the
-/// controller is the only one.
+/// The voters that have answered. In a cluster of one broker, the controller is the only one.
 pub async fn attendance(overview: &ClusterSurvey) -> Result<VoterAttendance, AdminError> {
     let mut voters = vec![overview.cluster.controller];
     if overview.cluster.brokers.len() > 1 {
-        match overview.admin.voters().await {
-            Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {}
-            listed => {
-                let voting = listed?.voters.into_iter().filter(|it| it.role != "learner");
-                voters = voting.map(|it| it.broker).collect();
-            }
-        }
+        let listed = overview.admin.voters().await?.voters;
+        voters = listed.into_iter().filter(|it| it.role != "learner").map(|it| it.broker).collect();
     }
     // A removed broker may still have its vote.
     let is_known = |voter: &BrokerId| overview.cluster.brokers.iter().any(|it| it.id == *voter);

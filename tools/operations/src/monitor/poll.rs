@@ -185,8 +185,7 @@ async fn clients(admin: &Admin, scope: Scope) -> Option<ClientListing> {
     }
     let mut query = ClientQuery::default();
     query.limit = Some(CLIENTS_MAX);
-    let listing = timeout(CLIENTS_TIME_MAX, admin.list_clients(&query)).await.ok()?.ok()?;
-    listing.unsupported.is_empty().then_some(listing)
+    timeout(CLIENTS_TIME_MAX, admin.list_clients(&query)).await.ok()?.ok()
 }
 
 const fn unknown_cluster() -> ClusterDescription {

@@ -15,7 +15,6 @@ use thalweg_progress::LONG_UNUSED;
 
 use super::queue_findings::QueueFindings;
 use crate::broker_state::full_directories;
-use crate::released_wording::full_disk_serves_consumers;
 use crate::values::{grouped, signed_ms};
 
 /// The unfinished records of a queue. They add up to its lag.
@@ -141,7 +140,6 @@ impl Queues {
         self.former_topics.get(group).cloned().unwrap_or_default()
     }
 
-    /// `None` if the coordinator is of an earlier release.
     pub(super) fn progress(&self, group: &str) -> Option<&GroupProgress> {
         self.progress.get(group)
     }
@@ -179,9 +177,7 @@ impl Queues {
             let Some(broker) = brokers.iter().find(|it| it.id == coordinator.broker) else {
                 continue;
             };
-            let full = full_directories(broker)
-                .filter(|it| !full_disk_serves_consumers(&it.reason))
-                .count();
+            let full = full_directories(broker).filter(|it| it.is_full_for_consumers).count();
             // It is not known which disk stores the queue's state. So if only some disks are full,
             // the queue counts as stopped only if it finishes no records.
             let is_stopped = full > 0 && (full == broker.directories.len() || !queue.is_advancing);

@@ -42,14 +42,7 @@ pub fn set_paused<'a>(
     Box::pin(async move {
         let sources = JobPartitions::find(admin, group).await?;
         let change = [(QUEUE_PAUSED, paused.then_some("true"))];
-        admin.alter_group_settings(group, change).await.map_err(|error| match error.code() {
-            // An earlier release calls the setting unknown.
-            Some(ErrorCode::InvalidConfig) => Failure::from(error).with_hint(
-                "a pause needs metadata version 6; `thalweg cluster status` shows the \
-                 release of each broker",
-            ),
-            _ => error.into(),
-        })?;
+        admin.alter_group_settings(group, change).await?;
         // Before the confirmation, which then notices a copier that has resumed the queue.
         let mirror = Box::pin(protect_from_copiers(admin, &sources, paused)).await;
         if let Some(failure) = failure_of(unconfirmed(admin, &sources, paused).await) {

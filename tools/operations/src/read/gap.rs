@@ -30,7 +30,6 @@ pub struct Gap {
 pub enum Reason {
     Limit,
     Damaged,
-    OlderBroker,
     Unavailable,
     Deleted,
     OpenTransaction,
@@ -39,7 +38,7 @@ pub enum Reason {
 impl Reason {
     /// Whether the gap is a fault of the cluster, and not its ordinary state or a chosen limit.
     pub const fn is_failure(self) -> bool {
-        matches!(self, Self::Damaged | Self::OlderBroker | Self::Unavailable)
+        matches!(self, Self::Damaged | Self::Unavailable)
     }
 }
 
@@ -76,9 +75,6 @@ impl Gap {
             Reason::Damaged => {
                 "damaged; `thalweg log verify PATH` on the leader's machine says more"
             }
-            Reason::OlderBroker => {
-                "its leader runs a release that cannot run this search; upgrade that broker"
-            }
             Reason::Unavailable => self.error.as_deref().unwrap_or("unavailable"),
             Reason::Deleted => "deleted",
             Reason::OpenTransaction => {
@@ -99,7 +95,6 @@ impl From<SearchGap> for Gap {
         let (reason, error) = match gap.reason {
             GapReason::NotReached => (Reason::Limit, None),
             GapReason::Damaged => (Reason::Damaged, None),
-            GapReason::OlderBroker => (Reason::OlderBroker, None),
             GapReason::Deleted => (Reason::Deleted, None),
             GapReason::OpenTransaction => (Reason::OpenTransaction, None),
             GapReason::Unavailable(error) => (Reason::Unavailable, Some(error.to_string())),

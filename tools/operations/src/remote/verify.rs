@@ -28,7 +28,7 @@ pub struct Verification {
     pub unchecked: Vec<UncheckedPartition>,
     /// The number of tiered topics that were not checked, because the user may not see them.
     pub hidden_topics: u32,
-    /// The number of catalogs that were checked; `None` without a store, or with older brokers.
+    /// The number of catalogs that were checked; `None` without a store.
     pub catalogs: Option<usize>,
     /// The damaged catalogs and copies of the schemas, each with its remedy.
     pub catalog_problems: Vec<String>,
@@ -99,7 +99,6 @@ pub async fn verify(
             all.catalogs = Some(listed.catalogs.len());
             all.catalog_problems = listed.problems();
         }
-        Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {}
         // A cluster without tiered topics needs no store.
         Err(_) if topics.is_empty() => {}
         Err(error) => return Err(error.into()),
@@ -126,12 +125,6 @@ impl Verification {
             );
         }
         findings.extend(self.catalog_problems.iter().cloned());
-        if self.catalogs.is_none() && self.partitions > 0 {
-            findings.push(
-                "the catalogs are not checked, because the brokers run an earlier release"
-                    .to_owned(),
-            );
-        }
         if !self.unchecked.is_empty() {
             let partitions =
                 self.unchecked.iter().map(|entry| (entry.topic.as_str(), entry.partition));

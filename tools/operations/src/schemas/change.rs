@@ -19,7 +19,6 @@ pub(super) const GLOBAL: &str = ":.__GLOBAL:";
 
 const STRICT: &str = "STRICT";
 
-const INVALID_LEVEL: u32 = 42203;
 const NOT_PERMITTED: u32 = 42205;
 
 /// The versions with which a new version must be compatible.
@@ -268,15 +267,7 @@ async fn set_config(
         return Ok(());
     }
     let path = setting_path("config", subject);
-    let only_removes_level =
-        config.len() == 1 && changes.level == Some(CompatibilitySetting::Default);
-    match registry.send::<IgnoredAny>("PUT", &path, &config).await {
-        // A leader of release 0.3 removes only all settings together.
-        Err(RegistryError::Refused { code: Some(INVALID_LEVEL), .. }) if only_removes_level => {
-            remove(registry, &path).await
-        }
-        sent => Ok(sent.map(drop)?),
-    }
+    Ok(registry.send::<IgnoredAny>("PUT", &path, &config).await.map(drop)?)
 }
 
 async fn set_mode(

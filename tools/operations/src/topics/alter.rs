@@ -129,17 +129,6 @@ impl TopicChange {
         change = self.configs.iter().fold(change, |change, (key, value)| change.set(key, value));
         self.resets.iter().fold(change, AlterTopic::reset)
     }
-
-    /// A broker of an earlier release takes an automatic factor for a wrong number.
-    fn failure(&self, error: AdminError) -> Failure {
-        match (self.replication_factor, error.code()) {
-            (Some(Factor::Automatic), Some(ErrorCode::InvalidReplicationFactor)) => Failure::new(
-                FailureKind::Refused(ErrorCode::UnsupportedVersion),
-                "the broker runs a release without automatic replication factors; upgrade the cluster, or name a number",
-            ),
-            _ => error.into(),
-        }
-    }
 }
 
 /// The caller must have the user's consent to the [`losses`](super::losses) of the change.
@@ -169,7 +158,7 @@ pub fn alter<'a>(
         } else {
             (admin.alter_topic(request).await, "altered")
         };
-        altered.map_err(|error| change.failure(error))?;
+        altered?;
         let mut warnings = Vec::from_iter(change.partitions.map(|_| moved_keys_note(topic)));
         warnings.extend(factor_warning);
         warnings.extend(kept_retention_note(topic, &kept));

@@ -20,9 +20,6 @@ use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::values;
 
-/// The first metadata version with the trash.
-const TRASH_SINCE: u16 = 7;
-
 const FINAL: &str = "The deletion is final.";
 
 const FINAL_FOR_SPACE: &str = "The deletion is final, because a disk needs the space.";
@@ -83,9 +80,6 @@ impl TopicDeletion {
 /// Says by the topic's settings and the disks whether its deletion could be undone; `None` if that
 /// is unknown. Unlike the trial of a deletion, this leaves no request to delete in the audit log.
 pub async fn deletion_outlook(admin: &Admin, topic: &DescribedTopic) -> Option<String> {
-    if admin.describe_cluster().await.ok()?.metadata_version < TRASH_SINCE {
-        return Some(FINAL.to_owned());
-    }
     let setting = topic.configs.iter().find(|config| config.key == TRASH_MS)?;
     if setting.value == "0" {
         return Some(FINAL.to_owned());

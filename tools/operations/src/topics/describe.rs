@@ -31,7 +31,7 @@ pub struct TopicDescription {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub validation: Option<Validation>,
     /// The heaviest writers and readers of the last hour, with their bytes in this topic. Absent
-    /// without the right to describe the cluster, and with brokers of release 0.5.0 or earlier.
+    /// without the right to describe the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clients: Option<Vec<ShownClient>>,
     /// The cluster's rules for its name, such as `space_limit.team-a.*=200GiB`. Absent without any.

@@ -324,7 +324,7 @@ impl DiskMoveList {
         }
         if !self.silent.is_empty() {
             let brokers = values::brokers(&self.silent);
-            console.note(&format!("no answer from {brokers}, which may run an earlier release"));
+            console.note(&format!("no answer from {brokers}"));
         }
         Ok(())
     }

@@ -59,6 +59,7 @@ pub struct DescribedDirectory {
     pub free_bytes: u64,
     pub replicas: usize,
     pub hangs: bool,
+    pub is_full_for_consumers: bool,
 }
 
 impl Call for Request {
@@ -92,7 +93,7 @@ fn answer(services: &Services, context: &Context) -> Response {
             },
             state: state(&image, broker),
             fenced_for: services.downtimes.of(broker.id, now).filter(|_| broker.fenced),
-            sickness: cause_of_sickness(&image, broker),
+            sickness: cause_of_sickness(broker),
             native_connections: connections(broker, &services.clients.native),
             kafka_connections: connections(broker, &services.clients.kafka),
             broker: Arc::clone(broker),
@@ -159,6 +160,7 @@ fn directories(services: &Services, image: &Image, me: BrokerId) -> Vec<Describe
             total_bytes: space.map_or(0, |space| space.total),
             free_bytes: space.map_or(0, |space| space.free),
             hangs: directory.hangs(),
+            is_full_for_consumers: directory.is_full_for_consumers(),
             replicas: count(image, |partition| {
                 partition.replica(me).is_some_and(|replica| replica.directory == dir.directory_id())
             }),

@@ -23,9 +23,8 @@ const REMOTE_LOOKUPS_AT_ONCE: usize = 16;
 #[derive(Debug)]
 pub struct Request {
     pub items: Vec<ListOffsetsItem>,
-    /// Whether the latest offset is the end of the records that a consumer can get. `None` in the
-    /// first version of the native request, which means yes for a broker and no for a client.
-    pub for_lag: Option<bool>,
+    /// Whether the latest offset is the end of the records that a consumer can get.
+    pub for_lag: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -68,7 +67,7 @@ impl Call for Request {
             };
             // Partitions without a high watermark are refused below, one by one.
             drop(tokio::time::timeout(context.timeout, known).await);
-            let find = finder(self.for_lag.unwrap_or(false));
+            let find = finder(self.for_lag);
             let answer = move |services: &Services, items: &[ListOffsetsItem]| -> Vec<_> {
                 let cache = services.cache.as_ref();
                 items.iter().map(|item| (*item, find(&services.table, cache, item))).collect()
@@ -89,7 +88,7 @@ impl Call for Request {
             return Started::not_authorized(NO_CLIENTS.to_owned());
         };
         let table = session.table();
-        let find = finder(self.for_lag.unwrap_or(true));
+        let find = finder(self.for_lag);
         let cache = session.cache();
         let find_all = move || {
             let found =

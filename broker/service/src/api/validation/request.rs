@@ -8,12 +8,14 @@ use thalweg_auth::Rights;
 use thalweg_config::ValidationAction;
 use thalweg_partition::Partition;
 use thalweg_protocol::ErrorCode;
-use thalweg_registry::validation::{Arrival, BatchSchemas, BatchValidation, WAIT_MAX};
+use thalweg_registry::validation::{
+    Arrival, BatchSchemas, BatchValidation, Reason, ValidatedPart, WAIT_MAX,
+};
 use thalweg_storage::CheckedBatch;
 use tokio::time::{Instant, timeout};
 
 use super::validator::{Counted, Validator};
-use crate::api::Failure;
+use crate::api::{Failure, Hint};
 
 /// A well-formed batch, with the schemas that it names if its topic is validated.
 pub(in crate::api) struct BatchWithSchemas {
@@ -115,7 +117,12 @@ fn refusal(
     let messages: Vec<_> = verdict.faults().map(report).collect();
     if let Some(first) = messages.into_iter().next() {
         let records = verdict.invalid_indexes();
-        return Failure { records, ..Failure::new(ErrorCode::InvalidRecord, first) };
+        let hint = match verdict.fault().map(|fault| (fault.reason, fault.part)) {
+            Some((Reason::NoSchemaId, ValidatedPart::Key)) => Hint::KeyWithoutSchemaId,
+            Some((Reason::NoSchemaId, ValidatedPart::Value)) => Hint::ValueWithoutSchemaId,
+            _ => Hint::Nothing,
+        };
+        return Failure { hint, records, ..Failure::new(ErrorCode::InvalidRecord, first) };
     }
     let unchecked = verdict.unchecked().expect("a finding is a fault or is unchecked");
     Failure::new(ErrorCode::NotEnoughReplicas, report(unchecked))

@@ -216,7 +216,7 @@ pub(super) fn failure(error: CallError) -> HeartbeatFailure {
             ErrorCode::AuthenticationFailed,
             error.to_string(),
         )),
-        CallError::Unsupported { .. } => {
+        CallError::BrokerTooOld { .. } | CallError::Unsupported { .. } => {
             HeartbeatFailure::Final(ApiError::new(ErrorCode::UnsupportedVersion, error.to_string()))
         }
         CallError::TooLarge { .. } => {

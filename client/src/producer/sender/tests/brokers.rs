@@ -296,6 +296,7 @@ impl FakeBrokers {
             self.journal.note(code.text(), format_args!("{broker}, partition {}", one.partition));
         }
         ProducedPartition {
+            refused_record: None,
             partition: one.partition,
             error: outcome.err().map(|code| ApiError::new(code, "test")),
             base_offset: outcome.map_or(Offset::NONE, |at| Offset::new(at.try_into().unwrap())),

@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::batch::{BatchBuilder, Compression, patched_head};
-use crate::frame::{LENGTH_BYTES, response_frame_in};
+use crate::frame::{LENGTH_BYTES, response_frame};
 use crate::native::{FetchResponse, FetchedPartition, FetchedTopic};
 use crate::{ErrorCode, TimestampMs};
 
@@ -45,7 +45,7 @@ fn answer(topics: Vec<Vec<FetchedPartition>>) -> (Vec<u8>, Vec<TopicId>) {
     let topics = ids.iter().zip(topics);
     let topics = topics.map(|(topic, partitions)| FetchedTopic { topic: *topic, partitions });
     let body = FetchResponse { topics: topics.collect() };
-    let frame = response_frame_in(0, &ResponseHeader::ok(7), Some(&body)).concat();
+    let frame = response_frame(&ResponseHeader::ok(7), Some(&body)).concat();
     (frame[LENGTH_BYTES..].to_vec(), ids)
 }
 
@@ -146,32 +146,26 @@ fn corrupt_responses_do_no_harm() {
 }
 
 #[test]
-fn preferred_replica_of_version_1_is_skipped() {
+fn preferred_replica_is_skipped() {
     let preferred_replica = Some(BrokerId::new(2));
     let redirected = FetchedPartition { preferred_replica, ..partition(0, Vec::new()) };
     let topic = TopicId::random();
     let partitions = vec![redirected, partition(1, batch(40, 300))];
     let body = FetchResponse { topics: vec![FetchedTopic { topic, partitions }] };
-    let frame = response_frame_in(1, &ResponseHeader::ok(7), Some(&body)).concat();
+    let frame = response_frame(&ResponseHeader::ok(7), Some(&body)).concat();
     let frame = &frame[LENGTH_BYTES..];
-    let scanned = FetchScanner::in_version(1).scan(frame, frame.len());
+    let scanned = FetchScanner::default().scan(frame, frame.len());
     assert_eq!(scanned, FetchScan::Known(vec![next_offset(topic, 1, 41)]));
 }
 
 #[test]
-fn aborted_transactions_of_version_2_are_skipped() {
+fn aborted_transactions_are_skipped() {
     let producer = crate::ProducerId::new(4000);
     let aborted = vec![AbortedTransaction { producer, first_offset: Offset::new(40) }; 3];
     let last_stable = Some(Offset::new(900));
     let partitions =
         vec![FetchedPartition { last_stable, aborted, ..partition(1, batch(40, 300)) }];
-    let body =
-        FetchResponse { topics: vec![FetchedTopic { topic: TopicId::random(), partitions }] };
-    let scan = |version| {
-        let frame = response_frame_in(version, &ResponseHeader::ok(7), Some(&body)).concat();
-        let frame = &frame[LENGTH_BYTES..];
-        FetchScanner::in_version(version).scan(frame, frame.len())
-    };
-    assert!(matches!(scan(2), FetchScan::Known(_)));
-    assert_eq!(scan(2), scan(0));
+    let (frame, ids) = answer(vec![partitions]);
+    let (_, scanned) = scan_in_pieces(&frame, frame.len());
+    assert_eq!(scanned, FetchScan::Known(vec![next_offset(ids[0], 1, 41)]));
 }

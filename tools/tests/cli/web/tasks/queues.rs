@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use thalweg_client::Verdict;
 use thalweg_harness::ask::describe;
-use thalweg_harness::raw::{BlockingConnection, native_frame, native_response};
+use thalweg_harness::raw::{BlockingConnection, native_response, newest_frame};
 use thalweg_harness::{Broker, thalweg, until_blocking};
 use thalweg_launcher::process::{self, ANY_PORT};
 use thalweg_protocol::native::{DescribeGroupsRequest, GroupKind, ListGroupsRequest, Request};
@@ -268,22 +268,23 @@ fn queue_with_members_is_neither_reset_nor_deleted() {
     line(&broker, "group delete mail --yes").failed(1, &["member"]);
 }
 
-/// Sends a request in its first version, as the client of release 0.2.0 does.
-fn call_as_released<R: Request>(raw: &mut BlockingConnection, request: &R) -> R::Response {
-    native_response::<R>(0, raw.exchange(&native_frame(0, request).concat())).unwrap()
+fn call<R: Request>(raw: &mut BlockingConnection, request: &R) -> R::Response {
+    let response = raw.exchange(&newest_frame(request).concat());
+    native_response::<R>(R::API.range().version_max, response).unwrap()
 }
 
+/// Clients of release 0.6.0 cannot decode a third kind.
 #[test]
-fn released_client_sees_a_queue_as_a_consumer_group() {
+fn queue_is_a_consumer_group_on_the_wire() {
     let (_folder, broker, worker) = started(&[]);
     worker.publish("events", &["a1", "b1"]);
     worker.join();
     let mut raw = BlockingConnection::greeted(&broker.address).unwrap();
-    let listed = call_as_released(&mut raw, &ListGroupsRequest { states: Vec::new() }).groups;
+    let listed = call(&mut raw, &ListGroupsRequest { states: Vec::new() }).groups;
     let listed: Vec<_> = listed.iter().map(|it| (it.group.as_str(), it.kind, it.members)).collect();
     assert_eq!(listed, [("mail", GroupKind::Consumer, 1)]);
     let request = DescribeGroupsRequest { groups: vec!["mail".to_owned()] };
-    let group = call_as_released(&mut raw, &request).groups.remove(0);
+    let group = call(&mut raw, &request).groups.remove(0);
     assert_eq!((group.error, group.kind, group.members.len()), (None, GroupKind::Consumer, 1));
     assert_eq!(group.offsets[0].partitions[0].lag_records, 2);
 }

@@ -31,6 +31,11 @@ pub fn native_frame<R: Request>(version: u16, request: &R) -> Chunks {
     request_frame(&native_header(R::API.number(), version, 1), request)
 }
 
+/// Like [`native_frame`], in the newest version.
+pub fn newest_frame<R: Request>(request: &R) -> Chunks {
+    native_frame(R::API.range().version_max, request)
+}
+
 pub fn native_response<R: Request>(version: u16, frame: Bytes) -> Result<R::Response, ApiError> {
     let (header, body) = decode_response_header(frame).unwrap();
     header.error.map_or_else(|| Ok(decode_body(body.in_version(version)).unwrap()), Err)

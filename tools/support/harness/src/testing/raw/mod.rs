@@ -8,4 +8,6 @@ mod frames;
 
 pub use blocking::BlockingConnection;
 pub use connection::Connection;
-pub use frames::{greeting, handshake, kafka_frame, native_frame, native_header, native_response};
+pub use frames::{
+    greeting, handshake, kafka_frame, native_frame, native_header, native_response, newest_frame,
+};
