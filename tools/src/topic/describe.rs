@@ -11,8 +11,8 @@ use thalweg_operations::clients::{self, ShownClient};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::{Tiers, is_tiered};
 use thalweg_operations::topics::{
-    MINIMUM, SettingSources, TopicDescription, Validation, check_warnings, find_limits,
-    insync_replicas_min, lagging, partition_problems, placement,
+    MINIMUM, SettingSources, TopicDescription, Validation, check_warnings, insync_replicas_min,
+    lagging, partition_problems, placement,
 };
 use thalweg_operations::values;
 
@@ -44,7 +44,7 @@ impl DescribeArgs {
         let tiers = Tiers::find(&admin, &topic).await;
         let validation = Validation::find(&admin, &topic).await;
         let clients = clients::of_topic(&admin, &self.name).await;
-        let limits = find_limits(&admin, &topic).await;
+        let limits = Box::pin(admin.topic_limits(&topic.name)).await?;
         if !self.all && !console.is_json() {
             // These decide when a write is acknowledged, so show their defaults, too.
             let is_replicated = topic.replication_factor() > 1;

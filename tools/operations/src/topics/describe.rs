@@ -135,11 +135,6 @@ impl TopicDescription {
     }
 }
 
-/// The limits of a topic; none if the brokers are too old to have any.
-pub async fn find_limits(admin: &Admin, topic: &DescribedTopic) -> TopicLimits {
-    Box::pin(admin.topic_limits(&topic.name)).await.unwrap_or_default()
-}
-
 /// Says where the value of a topic's setting comes from.
 ///
 /// The description of a topic has one source for the defaults of brokers and of the cluster,

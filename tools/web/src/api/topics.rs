@@ -74,7 +74,7 @@ async fn describe(
     let sources = SettingSources::find(&admin, &topic).await;
     let tiers = Tiers::find(&admin, &topic).await;
     let validation = topics::Validation::find(&admin, &topic).await;
-    let limits = topics::find_limits(&admin, &topic).await;
+    let limits = Box::pin(admin.topic_limits(&topic.name)).await?;
     let clients = clients::of_topic(&admin, &topic.name).await;
     Ok(Json(TopicDescription::of(topic, &sources, &tiers, validation, clients, limits)))
 }

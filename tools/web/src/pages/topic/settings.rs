@@ -115,7 +115,12 @@ async fn body(
 ) -> Html {
     let sources = SettingSources::find(&viewer.client.admin(), topic).await;
     let validation = validation::section(viewer, topic).await;
-    let limits = topics::find_limits(&viewer.client.admin(), topic).await;
+    let limits = match Box::pin(viewer.client.admin().topic_limits(&topic.name)).await {
+        Ok(limits) => limits_section(&limits),
+        Err(error) => {
+            ui::notice(Tone::Bad, &html! { "The limits are not known: " (error.to_string()) })
+        }
+    };
     let rows = topic.configs.iter().map(|config| SettingRow {
         key: &config.key,
         value: topics::readable_value(&config.key, &config.value),
@@ -143,7 +148,7 @@ async fn body(
         (form::report(report))
         @if may_change { (ui::section("Change a setting", &html! {}, &setting.form(viewer, topic))) }
         (ui::section("Settings", &html! {}, &tables))
-        (limits_section(&limits))
+        (limits)
         (validation)
         @if let Some(deletion) = &deletion {
             (ui::section("Delete the topic", &html! {}, deletion))
