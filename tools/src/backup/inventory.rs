@@ -548,7 +548,7 @@ fn topic(described: &DescribedTopic) -> Result<BackedUpTopic, Failure> {
         settings: entries(|config| config.source == ConfigSource::Topic),
         defaults: entries(|config| match config.source {
             ConfigSource::Topic => false,
-            ConfigSource::Broker => true,
+            ConfigSource::Broker | ConfigSource::Cluster => true,
             ConfigSource::Default => TopicSettings::keeps_default(&config.key),
         }),
         partitions: Vec::new(),

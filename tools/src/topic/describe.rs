@@ -11,8 +11,8 @@ use thalweg_operations::clients::{self, ShownClient};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::{Tiers, is_tiered};
 use thalweg_operations::topics::{
-    MINIMUM, SettingSources, TopicDescription, Validation, check_warnings, insync_replicas_min,
-    lagging, partition_problems, placement,
+    MINIMUM, TopicDescription, Validation, check_warnings, insync_replicas_min, lagging,
+    partition_problems, placement, source_name,
 };
 use thalweg_operations::values;
 
@@ -40,7 +40,6 @@ impl DescribeArgs {
         let admin = self.connect.client()?.admin();
         let mut topic = admin.describe_topic(&self.name).await?;
         let insync_replicas_min = insync_replicas_min(&topic);
-        let sources = SettingSources::find(&admin, &topic).await;
         let tiers = Tiers::find(&admin, &topic).await;
         let validation = Validation::find(&admin, &topic).await;
         let clients = clients::of_topic(&admin, &self.name).await;
@@ -54,11 +53,10 @@ impl DescribeArgs {
                 .retain(|config| config.source != ConfigSource::Default || is_vital(&config.key));
         }
         if console.is_json() {
-            console
-                .json(&TopicDescription::of(topic, &sources, &tiers, validation, clients, limits))
+            console.json(&TopicDescription::of(topic, &tiers, validation, clients, limits))
         } else {
             let lagging = lagging(&admin, &topic).await;
-            describe_table(topic, &sources, &tiers, insync_replicas_min, &lagging, console)?;
+            describe_table(topic, &tiers, insync_replicas_min, &lagging, console)?;
             describe_clients(&self.name, &clients.unwrap_or_default(), console)?;
             if !limits.rules.is_empty() {
                 console.line(&format!("\nrules of the cluster: {}", limits.rules.join("  ")))?;
@@ -80,7 +78,6 @@ impl DescribeArgs {
 
 fn describe_table(
     topic: DescribedTopic,
-    sources: &SettingSources,
     tiers: &Tiers,
     insync_replicas_min: usize,
     lagging: &[(PartitionIndex, BrokerId)],
@@ -130,7 +127,7 @@ fn describe_table(
     if !topic.configs.is_empty() {
         let mut table = Table::new(&["setting", "value", "from"]);
         for config in topic.configs {
-            let source = sources.name(&config).to_owned();
+            let source = source_name(config.source).to_owned();
             let value = console.setting(&config.key, &config.value);
             table.row([config.key, value, source]);
         }

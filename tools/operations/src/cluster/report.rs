@@ -20,7 +20,7 @@ use super::status::ClusterStatus;
 use crate::clock::wall_clock;
 use crate::groups::{self, GroupOrder, GroupSummary};
 use crate::remote::{self, StoreStatus, Tiers, is_tiered};
-use crate::topics::{SettingSources, TopicDescription};
+use crate::topics::TopicDescription;
 use crate::{Failure, values};
 
 /// Stands for the login and for the query of a URL.
@@ -154,11 +154,9 @@ impl BugReport {
 
 /// The other settings of a topic are among those of the cluster and the brokers.
 fn with_own_settings(topic: thalweg_client::DescribedTopic) -> TopicDescription {
-    let sources = SettingSources::default();
     // The report has the rules among the settings, and the stops among the problems.
     let limits = thalweg_client::TopicLimits::default();
-    let mut description =
-        TopicDescription::of(topic, &sources, &Tiers::default(), None, None, limits);
+    let mut description = TopicDescription::of(topic, &Tiers::default(), None, None, limits);
     description.configs.retain(|setting| setting.source == "topic");
     description
 }

@@ -25,7 +25,7 @@ pub use delete::{
     DeletedRange, DeletionOptions, DeletionPreview, NewStart, TopicDeletion, delete,
     delete_records, deletion_outlook, plan_deletion, space_warnings,
 };
-pub use describe::{PartitionDescription, SettingSources, TopicDescription, TopicSetting};
+pub use describe::{PartitionDescription, TopicDescription, TopicSetting, source_name};
 pub use health::{check_warnings, lagging, out_of_sync, partition_problems, placement};
 pub use key_order::moved_keys_note;
 pub(crate) use list::prefix_of;

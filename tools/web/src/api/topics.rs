@@ -10,8 +10,8 @@ use thalweg_operations::clients;
 use thalweg_operations::read::KeepFrom;
 use thalweg_operations::remote::Tiers;
 use thalweg_operations::topics::{
-    self, DeletionOptions, DeletionPreview, ListedTopic, NewStart, SettingSources, TopicChange,
-    TopicCreation, TopicDeletion, TopicDescription, TopicDone, TopicRequest,
+    self, DeletionOptions, DeletionPreview, ListedTopic, NewStart, TopicChange, TopicCreation,
+    TopicDeletion, TopicDescription, TopicDone, TopicRequest,
 };
 use thalweg_operations::{Warned, values};
 
@@ -71,12 +71,11 @@ async fn describe(
 ) -> Result<Json<TopicDescription>, HttpError> {
     let admin = caller.client().admin();
     let topic = admin.describe_topic(&topic).await?;
-    let sources = SettingSources::find(&admin, &topic).await;
     let tiers = Tiers::find(&admin, &topic).await;
     let validation = topics::Validation::find(&admin, &topic).await;
     let limits = Box::pin(admin.topic_limits(&topic.name)).await?;
     let clients = clients::of_topic(&admin, &topic.name).await;
-    Ok(Json(TopicDescription::of(topic, &sources, &tiers, validation, clients, limits)))
+    Ok(Json(TopicDescription::of(topic, &tiers, validation, clients, limits)))
 }
 
 async fn alter(

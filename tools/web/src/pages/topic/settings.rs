@@ -7,7 +7,7 @@ use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::{ConfigSource, DescribedTopic, TopicLimits};
 use thalweg_operations::sorting::sort_by_key;
-use thalweg_operations::topics::{self, DeletionOptions, RecordCount, SettingSources, TopicChange};
+use thalweg_operations::topics::{self, DeletionOptions, RecordCount, TopicChange};
 use thalweg_operations::{Warned, values};
 
 use super::frame::{Tab, frame};
@@ -113,7 +113,6 @@ async fn body(
     setting: &Setting,
     report: Option<&ChangeNotice>,
 ) -> Html {
-    let sources = SettingSources::find(&viewer.client.admin(), topic).await;
     let validation = validation::section(viewer, topic).await;
     let limits = match Box::pin(viewer.client.admin().topic_limits(&topic.name)).await {
         Ok(limits) => limits_section(&limits),
@@ -124,7 +123,7 @@ async fn body(
     let rows = topic.configs.iter().map(|config| SettingRow {
         key: &config.key,
         value: topics::readable_value(&config.key, &config.value),
-        source: sources.name(config),
+        source: topics::source_name(config.source),
         doc: &config.doc,
         is_changed: config.source == ConfigSource::Topic,
     });
