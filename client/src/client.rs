@@ -40,7 +40,7 @@ impl Client {
     /// a delay.
     ///
     /// Includes partitions that cannot be read, but not a producer's batches: see
-    /// [`Producer::last_trouble`](crate::Producer::last_trouble).
+    /// [`Producer::last_error`](crate::Producer::last_error).
     pub fn waiting(&self) -> Option<Waiting> {
         self.router.waits().longest()
     }

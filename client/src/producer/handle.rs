@@ -148,7 +148,7 @@ impl Producer {
 
     /// The error of the latest failed attempt to deliver a batch, even if a later attempt
     /// succeeded. Useful to report when records wait for unusually long.
-    pub fn last_trouble(&self) -> Option<String> {
+    pub fn last_error(&self) -> Option<String> {
         self.shared.accumulator.counters.last_error()
     }
 

@@ -119,7 +119,7 @@ impl ProduceProgress {
         }
         let waited = self.last_delivery.elapsed();
         if waited >= self.tell_after
-            && let Some(error) = producer.last_trouble()
+            && let Some(error) = producer.last_error()
         {
             self.tell_after = waited * 2;
             let waited = values::age(waited);

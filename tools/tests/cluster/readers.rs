@@ -39,7 +39,7 @@ impl Readers {
         while let Some(ended) = self.tasks.join_next().await {
             ended.unwrap();
         }
-        self.journal.check_troubles();
+        self.journal.check_problems();
         assert_eq!(read().overlaps, [], "read again");
     }
 }
@@ -54,7 +54,7 @@ async fn member(client: Client, journal: Journal, mut stop: watch::Receiver<bool
         };
         journal.add_event(reader, &event);
         if let Event::Group(GroupEvent::Lost { partitions, reason }) = event {
-            journal.add_trouble(format!("{reader} lost {} partitions: {reason}", partitions.len()));
+            journal.add_problem(format!("{reader} lost {} partitions: {reason}", partitions.len()));
         }
     }
     consumer.close().await.unwrap();

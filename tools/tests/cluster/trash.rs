@@ -90,7 +90,7 @@ async fn restored_topic_loses_nothing_after_a_kill() {
         lead(&admin, &[JOBS], place).await;
         assert_eq!(journal.read_to_end(&client).await, stored);
     }
-    journal.check_troubles();
+    journal.check_problems();
     let anomalies = journal.judge(check);
     assert!(anomalies.is_empty(), "{anomalies:#?}");
 }

@@ -49,7 +49,7 @@ impl Consumers {
             match event.unwrap() {
                 Ok(event) => self.journal.add_event(reader, &event),
                 Err(ConsumeError::Unreachable { .. }) => {}
-                Err(error) => self.journal.add_trouble(format!("{reader}: {error}")),
+                Err(error) => self.journal.add_problem(format!("{reader}: {error}")),
             }
         }
         consumer.close().await.unwrap();

@@ -141,7 +141,7 @@ impl Progress {
     pub(super) fn fail(&self, failure: String) {
         self.change(|state| {
             if state.failure.is_none() {
-                self.journal.add_trouble(failure.clone());
+                self.journal.add_problem(failure.clone());
                 state.failure = Some(failure);
             }
         });

@@ -176,7 +176,7 @@ impl Traffic {
     /// The anomalies of the whole history. Call [`Self::read_all`] first.
     pub fn anomalies(&self) -> Vec<String> {
         let journal = &self.consumers.journal;
-        journal.check_troubles();
+        journal.check_problems();
         let mut anomalies: Vec<_> = journal.judge(check).iter().map(ToString::to_string).collect();
         anomalies
             .extend(self.consumers.queue_anomalies(&self.jobs).iter().map(ToString::to_string));

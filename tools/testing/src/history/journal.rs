@@ -152,12 +152,12 @@ impl Journal {
     }
 
     /// Adds an error that no client may get.
-    pub fn add_trouble(&self, problem: String) {
+    pub fn add_problem(&self, problem: String) {
         lock(&self.problems).push(problem);
     }
 
     /// Panics if a client got such an error, for example because records are missing.
-    pub fn check_troubles(&self) {
+    pub fn check_problems(&self) {
         let problems = lock(&self.problems).clone();
         assert!(problems.is_empty(), "{}", problems.join("\n"));
     }

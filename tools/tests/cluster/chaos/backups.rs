@@ -109,7 +109,7 @@ async fn repeat(
             last = Some(floors);
             completed.fetch_add(1, Ordering::Relaxed);
         } else if ran.code != 1 || LOSS_HINTS.iter().any(|hint| ran.stderr.contains(hint)) {
-            journal.add_trouble(format!("a backup has failed: {ran:?}"));
+            journal.add_problem(format!("a backup has failed: {ran:?}"));
         } else {
             let error = ran.stderr.lines().find(|line| line.starts_with("error"));
             say(&format!("        a backup has failed: {:.120}", error.unwrap_or(&ran.stderr)));

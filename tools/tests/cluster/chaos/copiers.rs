@@ -114,7 +114,7 @@ impl Copiers {
     /// have finished.
     pub async fn finish(mut self, client: &Client) {
         let caught_up = timeout(DEADLINE, catch_up(client, GROUP, &[INPUT])).await;
-        self.journal.check_troubles();
+        self.journal.check_problems();
         assert!(
             caught_up.is_ok(),
             "not everything is copied within {DEADLINE:?}: {:?}",
@@ -230,12 +230,12 @@ impl Copier {
             Err(TransactionError::Fenced { .. }) => (Outcome::Failed, fenced, false),
             Err(TransactionError::Unknown { .. }) => (Outcome::Unknown, unknown, false),
             Err(error) => {
-                self.journal.add_trouble(error.to_string());
+                self.journal.add_problem(error.to_string());
                 (Outcome::Failed, aborted, false)
             }
         };
         if outcome == Outcome::Ok(()) && self.successor.is_some() {
-            self.journal.add_trouble(format!("{}: a fenced instance has committed", self.id));
+            self.journal.add_problem(format!("{}: a fenced instance has committed", self.id));
         }
         noted.end(outcome);
         count.fetch_add(u64::from(self.record != before), Ordering::Relaxed);
@@ -259,7 +259,7 @@ impl Copier {
                 Ok(input) => input,
                 Err(ConsumeError::Unreachable { .. }) => break,
                 Err(error) => {
-                    self.journal.add_trouble(format!("{reader}: {error}"));
+                    self.journal.add_problem(format!("{reader}: {error}"));
                     break;
                 }
             };

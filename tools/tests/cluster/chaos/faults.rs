@@ -335,7 +335,7 @@ impl<'a> Chaos<'a> {
                         .await,
                 );
                 read_at(&self.client, self.journal, flip.partition, flip.offset).await;
-                self.journal.check_troubles();
+                self.journal.check_problems();
             }
         };
         timeout(DEADLINE, repairing).await.expect("the flipped bit is not repaired");

@@ -74,7 +74,7 @@ impl ChaosMember {
                 Ok(Event::Record(record)) => self.add(&record),
                 Ok(Event::Group(event)) => self.handle(event).await,
                 Err(ConsumeError::Unreachable { .. }) => {}
-                Err(error) => self.journal.add_trouble(format!("{}: {error}", self.reader)),
+                Err(error) => self.journal.add_problem(format!("{}: {error}", self.reader)),
             }
         }
     }
@@ -102,7 +102,7 @@ impl ChaosMember {
             }
             GroupEvent::OffsetOutOfRange { partition, wanted, next } => {
                 let problem = format!("{partition} has no offset {wanted}, but {next}");
-                self.journal.add_trouble(format!("{}: {problem}", self.reader));
+                self.journal.add_problem(format!("{}: {problem}", self.reader));
             }
             _ => {}
         }

@@ -115,7 +115,7 @@ async fn work(queue: Queue, delivered: Delivered, journal: Journal) {
                 number.is_some_and(|number| !is_aborted(number))
             };
             if !is_right {
-                journal.add_trouble(format!("queue {QUEUE} has delivered {receipt:?}: {record:?}"));
+                journal.add_problem(format!("queue {QUEUE} has delivered {receipt:?}: {record:?}"));
             }
         }
         let accepted =

@@ -146,7 +146,7 @@ async fn run(
             tally.lacks(fault) || (target != FaultTarget::Any && random.u8(..4) > 0);
         let (hit, gap) = chaos.fail(PlannedFault { fault, target, must_be_overcome }, random).await;
         tally.add(fault, hit, gap);
-        journal.check_troubles();
+        journal.check_problems();
         features.update(&counts());
     }
     (tally, features)
@@ -263,7 +263,7 @@ async fn clients_see_no_anomaly() {
         lead(&admin.admin(), &ALL_TOPICS, place).await;
         readers::read_everything(&clients.client, &journal).await;
     }
-    journal.check_troubles();
+    journal.check_problems();
     cluster.stop();
     assert_eq!(verdict.anomalies(), 0, "anomalies with SEED={seed}");
     tally.check();

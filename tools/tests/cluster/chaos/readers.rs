@@ -74,7 +74,7 @@ pub fn add(journal: &Journal, reader: Reader, batch: Result<ConsumedBatch, Consu
         Ok(batch) => batch,
         // The consumer tries again.
         Err(ConsumeError::Unreachable { .. }) => return,
-        Err(error) => return journal.add_trouble(format!("{reader}: {error}")),
+        Err(error) => return journal.add_problem(format!("{reader}: {error}")),
     };
     let records = batch.records().unwrap();
     let records = records.iter().map(|record| record.unwrap());

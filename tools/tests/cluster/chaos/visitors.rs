@@ -44,7 +44,7 @@ impl Visitors {
                     ),
                 ];
                 for (deed, _) in attempts.iter().filter(|it| it.1.is_ok()) {
-                    journal.add_trouble(format!("{deed} partition {partition} of {FORBIDDEN}"));
+                    journal.add_problem(format!("{deed} partition {partition} of {FORBIDDEN}"));
                 }
                 let is_refused = attempts.iter().all(|it| it.1.is_err_and(is_refusal));
                 rounds.fetch_add(u64::from(is_refused), Ordering::Relaxed);

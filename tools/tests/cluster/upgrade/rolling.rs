@@ -236,7 +236,7 @@ async fn upgrade_and_downgrade_under_load() {
             rollout.refuses_operations();
             rollout.refuses_transactions().await;
         }
-        journal.check_troubles();
+        journal.check_problems();
     }
     rollout.raise().await;
     let copiers = match copiers {
@@ -253,7 +253,7 @@ async fn upgrade_and_downgrade_under_load() {
         lead(&client.admin(), &ALL_TOPICS, place).await;
         read_everything(&client, &journal).await;
     }
-    journal.check_troubles();
+    journal.check_problems();
     cluster.stop();
     assert_eq!(verdict.anomalies(), 0);
     for place in 0..BROKERS {

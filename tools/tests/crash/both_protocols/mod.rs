@@ -61,12 +61,12 @@ async fn kills_harm_no_client_of_either_protocol() {
         kafka_members.push(KafkaMember::start(&address, &journal));
         let wanted = native.acknowledged() + random.u64(50..400);
         native.reaches(wanted).await;
-        journal.check_troubles();
+        journal.check_problems();
         broker.kill();
         broker = broker.restart();
     }
     let counts = [native.finish().await.counts.acknowledged, kafka.finish().await];
-    journal.check_troubles();
+    journal.check_problems();
     assert!(counts.iter().all(|count| *count > 50), "vacuous: {counts:?} acknowledged");
     let stored = journal.read_to_end(&client(&address)).await;
     assert_none(&journal.judge(check_strictly));

@@ -43,7 +43,7 @@ async fn kills_lose_and_duplicate_nothing() {
         let wanted = lasting.acknowledged() + random.u64(20..400);
         lasting.reaches(wanted).await;
         fleeting.reaches(1).await;
-        journal.check_troubles();
+        journal.check_problems();
         // This task wakes up right after an acknowledgement, when the broker has little to do. A
         // random delay of up to 3 ms varies the moment of the kill.
         tokio::time::sleep(Duration::from_micros(random.u64(0..3_000))).await;
@@ -58,7 +58,7 @@ async fn kills_lose_and_duplicate_nothing() {
         "{kills} kills, {in_load} of them with records in flight: {acknowledged} records acknowledged, {given_up} of them \
          by producers that were given up"
     );
-    journal.check_troubles();
+    journal.check_problems();
     journal.read_to_end(&client(&broker.address)).await;
     assert_none(&journal.judge(check_strictly));
     assert_eq!(broker.stop(), 0, "{}", broker.log());
