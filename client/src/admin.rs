@@ -64,7 +64,7 @@ pub use membership::VoterChoice;
 pub use mirrors::{MirrorAppend, MirrorEnds, MirrorError};
 pub use moves::{AlterCluster, PartitionMove};
 pub use overview::{
-    BrokerClock, BrokerDiagnostics, BrokerSetting, ClusterProblem, ClusterProblems, ClusterSurvey,
+    BrokerClock, BrokerDiagnostics, BrokerSetting, ClusterOverview, ClusterProblem, ClusterProblems,
 };
 pub use queues::{GroupSetting, NewQueue, QueueEntries};
 pub use registry::RegistryResponse;
@@ -94,7 +94,7 @@ const DESCRIBED_MAX: usize = 500;
 #[derive(Clone, Debug)]
 pub struct Admin {
     router: Arc<Router>,
-    /// After [`Self::survey`], the addresses of the brokers that are worth asking, the best
+    /// After [`Self::overview`], the addresses of the brokers that are worth asking, the best
     /// first.
     among: Option<Arc<[Arc<str>]>>,
 }
@@ -476,7 +476,7 @@ impl Admin {
     }
 
     /// Describes the brokers and their problems. A broker knows only its own log directories:
-    /// [`Admin::survey`] asks all brokers.
+    /// [`Admin::overview`] asks all brokers.
     pub async fn describe_cluster(&self) -> Result<DescribeClusterResponse, AdminError> {
         let request = DescribeClusterRequest {};
         self.router

@@ -119,8 +119,8 @@ pub use thalweg_protocol::{
 
 pub use admin::{
     AccessListing, Admin, AlterCluster, AlterTopic, AlteredAccess, AttachRemote, BatchPosition,
-    BrokerClock, BrokerLogLevel, BrokerSecurity, BrokerSetting, BrokerStore, ClusterProblem,
-    ClusterProblems, ClusterSurvey, CompactionStatus, CopiedOffset, CreatedTopic, DeleteTopic,
+    BrokerClock, BrokerLogLevel, BrokerSecurity, BrokerSetting, BrokerStore, ClusterOverview,
+    ClusterProblem, ClusterProblems, CompactionStatus, CopiedOffset, CreatedTopic, DeleteTopic,
     DeletedTopic, DiskDrain, DiskMove, DiskMoves, GroupDetails, GroupListing, GroupProgress,
     GroupSetting, HiddenOffsets, InvalidRecords, JobChange, JobList, JobOutcome, JobQuery,
     JobState, LeaderChoice, LetterRef, LostLocks, MirrorAppend, MirrorEnds, MirrorError, NewQueue,

@@ -351,7 +351,7 @@ async fn two_replicas_that_differ_are_a_problem() {
     forge(&cluster, 5);
     start(&mut cluster, 2, Finder::Scrub);
     until_async("the check names the difference", async || {
-        format!("{:?}", client.admin().survey().await.unwrap().problems(None).await)
+        format!("{:?}", client.admin().overview().await.unwrap().problems(None).await)
             .contains("replicas-differ")
     })
     .await;

@@ -49,7 +49,7 @@ impl Scene {
         let disk = &self.disks[usize::from(broker - 1)];
         until_async("the disk is full", async || {
             disk.set_capacity(Some(disk.used_bytes() + FREE_BYTES));
-            let Ok(overview) = self.client.admin().survey().await else { return false };
+            let Ok(overview) = self.client.admin().overview().await else { return false };
             let described = overview.cluster.brokers.iter().filter(|it| number(it.id) == broker);
             described.flat_map(|it| &it.directories).any(|it| it.state == "read-only")
         })

@@ -277,7 +277,7 @@ async fn only_replica_on_an_older_disk_is_a_warning() {
     copy_folder(&second, &older);
     for (disk, is_older) in [(second, false), (older, true)] {
         fixture.restart_with(|config| config.data_dirs.push(disk));
-        let overview = fixture.client().admin().survey().await.unwrap();
+        let overview = fixture.client().admin().overview().await.unwrap();
         let problems = overview.problems(None).await.unwrap().problems;
         let warns = problems.iter().any(|problem| problem.code == "broker-restoring");
         assert_eq!(warns, is_older, "{problems:?}");

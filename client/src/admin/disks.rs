@@ -62,7 +62,7 @@ pub struct TopicSpace {
 }
 
 impl Admin {
-    /// The size and the growth of the topics on each disk of a broker from [`Admin::survey`]. That
+    /// The size and the growth of the topics on each disk of a broker from [`Admin::overview`]. That
     /// broker is asked once, for at most two seconds.
     pub async fn disk_contents(
         &self,

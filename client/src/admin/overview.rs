@@ -2,7 +2,7 @@
 //!
 //! A broker is *unwell* if the cluster lists it as fenced, stopping or sick (it runs, but others
 //! take over its duties). Such a broker may be silent, or answer with outdated metadata. So
-//! [`Admin::survey`] takes the newest description, and waits only briefly for brokers that it shows
+//! [`Admin::overview`] takes the newest description, and waits only briefly for brokers that it shows
 //! as unwell. Its result then serves the questions about the cluster's problems.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,7 +36,7 @@ const ROUND_TRIPS: u32 = 4;
 /// The cluster, as all brokers that respond describe it together.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct ClusterSurvey {
+pub struct ClusterOverview {
     /// The newest description, with the log directories and connections of each broker that
     /// responds.
     pub cluster: DescribeClusterResponse,
@@ -96,7 +96,7 @@ pub struct ClusterProblem {
     pub topics: Vec<String>,
 }
 
-impl ClusterSurvey {
+impl ClusterOverview {
     /// Like [`Admin::check_cluster`], without asking all brokers again.
     pub async fn check(&self, stop: Option<BrokerId>) -> Result<CheckClusterResponse, AdminError> {
         let admin = &self.admin;
@@ -143,18 +143,18 @@ pub struct BrokerDiagnostics {
 impl Admin {
     /// Describes the cluster as all its brokers see it. Takes about half a second if a broker is
     /// fenced or sick, and at most two seconds more than the quickest broker needs.
-    pub async fn survey(&self) -> Result<ClusterSurvey, AdminError> {
+    pub async fn overview(&self) -> Result<ClusterOverview, AdminError> {
         self.ask_all_brokers().await
     }
 
-    fn ask_all_brokers(&self) -> BoxFuture<'_, Result<ClusterSurvey, AdminError>> {
+    fn ask_all_brokers(&self) -> BoxFuture<'_, Result<ClusterOverview, AdminError>> {
         Box::pin(async move {
             let request = DescribeClusterRequest {};
             let (first_address, mut newest) =
                 self.router.ask_hedged("describe the cluster", &request).await?;
             if newest.brokers.len() <= 1 {
                 let admin = self.among(vec![first_address]);
-                return Ok(ClusterSurvey {
+                return Ok(ClusterOverview {
                     cluster: newest,
                     silent: vec![],
                     clocks: vec![],
@@ -187,7 +187,7 @@ impl Admin {
                 useful.push(first_address);
             }
             let clocks = answers.values().filter_map(|answer| answer.clock).collect();
-            Ok(ClusterSurvey { cluster: newest, silent, clocks, admin: self.among(useful) })
+            Ok(ClusterOverview { cluster: newest, silent, clocks, admin: self.among(useful) })
         })
     }
 
@@ -199,7 +199,7 @@ impl Admin {
         &self,
         stop: Option<BrokerId>,
     ) -> Result<CheckClusterResponse, AdminError> {
-        self.survey().await?.check(stop).await
+        self.overview().await?.check(stop).await
     }
 
     /// Asks each broker that `newest` lists, and replaces `newest` by each newer description.
@@ -264,7 +264,7 @@ impl Admin {
         ((broker, address), answer)
     }
 
-    /// The settings of a broker from [`Admin::survey`]. Only that broker knows them, so it is asked
+    /// The settings of a broker from [`Admin::overview`]. Only that broker knows them, so it is asked
     /// once, for at most two seconds.
     pub async fn broker_settings(
         &self,
@@ -278,7 +278,7 @@ impl Admin {
         Ok(response.settings.into_iter().map(setting).collect())
     }
 
-    /// The machine and the metrics of a broker from [`Admin::survey`], which is asked once. Needs
+    /// The machine and the metrics of a broker from [`Admin::overview`], which is asked once. Needs
     /// the right to alter the cluster, because the metrics name all topics, groups and users.
     pub async fn broker_diagnostics(
         &self,

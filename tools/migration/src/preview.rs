@@ -278,7 +278,7 @@ impl Planning<'_> {
     }
 
     async fn check_space(&mut self) -> Result<(), Failure> {
-        let overview = self.admin.survey().await?;
+        let overview = self.admin.overview().await?;
         let brokers = overview.cluster.brokers.iter();
         let answering = brokers.filter(|broker| !overview.silent.contains(&broker.id));
         let rooms: Vec<_> = answering.map(|broker| writable_bytes(self.admin, broker)).collect();

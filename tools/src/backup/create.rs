@@ -333,7 +333,7 @@ fn start_progress(
 }
 
 async fn has_lost_metadata(admin: &Admin) -> Result<bool, AdminError> {
-    let found = admin.survey().await?.problems(None).await?;
+    let found = admin.overview().await?.problems(None).await?;
     Ok(found.problems.iter().any(|problem| problem.code == ProblemKind::MetadataLost.code()))
 }
 

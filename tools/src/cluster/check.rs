@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::future::join_all;
 use serde::Serialize;
-use thalweg_client::{Admin, BrokerId, ClientBuilder, ClusterSurvey};
+use thalweg_client::{Admin, BrokerId, ClientBuilder, ClusterOverview};
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::health::{self, Health};
@@ -100,7 +100,7 @@ fn broker_or_self(text: &str) -> Result<i32, String> {
 ///
 /// That tells a deleted cluster from brokers that are down, which keep their names. The name of
 /// `stop` proves nothing, because a container has its own name in `/etc/hosts` until it ends.
-async fn is_alone(overview: &ClusterSurvey, stop: BrokerId) -> bool {
+async fn is_alone(overview: &ClusterOverview, stop: BrokerId) -> bool {
     let others: Vec<_> = overview.cluster.brokers.iter().filter(|it| it.id != stop).collect();
     if others.is_empty() || others.iter().any(|other| !overview.silent.contains(&other.id)) {
         return false;
@@ -157,7 +157,7 @@ impl CheckArgs {
     }
 
     async fn check(&self, admin: &Admin) -> Result<Round, Failure> {
-        let overview = admin.survey().await?;
+        let overview = admin.overview().await?;
         let result = match self.stop.map(BrokerId::new) {
             None => health::find(&overview).await,
             Some(stop) => health::before_stop(&overview, stop).await?,

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
-use thalweg_client::{Admin, BrokerId, ClusterSurvey, DescribedVoter, VoterChoice, Voters};
+use thalweg_client::{Admin, BrokerId, ClusterOverview, DescribedVoter, VoterChoice, Voters};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::broker_state::BrokerState;
@@ -58,7 +58,7 @@ struct ShownVoter<'a> {
 impl VotersArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let overview = admin.survey().await?;
+        let overview = admin.overview().await?;
         let voters = match self.set {
             None => overview.admin.voters().await?,
             Some(choice) => {
@@ -91,7 +91,7 @@ async fn confirmed(
     Ok(VoterChoice::Single(broker))
 }
 
-fn show(voters: &Voters, overview: &ClusterSurvey, console: &mut Console) -> Result<(), Failure> {
+fn show(voters: &Voters, overview: &ClusterOverview, console: &mut Console) -> Result<(), Failure> {
     if console.is_json() {
         return console.json(&shown(voters));
     }

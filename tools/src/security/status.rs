@@ -175,7 +175,7 @@ impl SecurityStatusArgs {
 
 /// The changed certificates, secrets and passwords that brokers cannot use.
 async fn failed_reloads(admin: &Admin) -> Result<Vec<String>, AdminError> {
-    let found = admin.survey().await?.problems(None).await?;
+    let found = admin.overview().await?.problems(None).await?;
     let failed =
         found.problems.iter().filter(|problem| problem.code == ProblemKind::ReloadFails.code());
     Ok(failed

@@ -54,7 +54,7 @@ fn shown(cluster: &Cluster, place: usize) -> Value {
 }
 
 async fn controller(cluster: &Cluster) -> usize {
-    place(cluster.client().admin().survey().await.unwrap().cluster.controller)
+    place(cluster.client().admin().overview().await.unwrap().cluster.controller)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -140,7 +140,7 @@ async fn hanging_disk_is_named_without_waiting_for_it() {
     // The check relies on the metadata, which learns of the disk a moment after its broker.
     let admin = cluster.client().admin();
     until_async("the metadata names the disk", async || {
-        admin.survey().await.is_ok_and(|it| it.cluster.brokers[sick].sickness.is_some())
+        admin.overview().await.is_ok_and(|it| it.cluster.brokers[sick].sickness.is_some())
     })
     .await;
     assert_ne!(refusal(&cluster, other), [""; 0]);

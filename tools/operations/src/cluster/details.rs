@@ -1,7 +1,7 @@
 //! The details that only `thalweg cluster status` shows: where the replicas of leaderless
 //! partitions are, and stray folders.
 
-use thalweg_client::{BrokerId, ClusterSurvey, DescribedTopic};
+use thalweg_client::{BrokerId, ClusterOverview, DescribedTopic};
 
 use crate::broker_state::BrokerState;
 use crate::values;
@@ -10,7 +10,7 @@ use crate::values;
 const NAMED_MAX: usize = 10;
 
 /// One line for each partition without a leader. Empty if no broker describes the topics.
-pub async fn leaderless_lines(overview: &ClusterSurvey) -> Vec<String> {
+pub async fn leaderless_lines(overview: &ClusterOverview) -> Vec<String> {
     if overview.cluster.partitions_leaderless == 0 {
         return Vec::new();
     }
@@ -41,7 +41,7 @@ fn lines(leaderless: &[String]) -> Vec<String> {
 
 /// Counts the folders that the metadata does not know. Every broker lists its log directories for
 /// that.
-pub async fn stray_note(overview: &ClusterSurvey) -> Option<String> {
+pub async fn stray_note(overview: &ClusterOverview) -> Option<String> {
     // A disk of a sick broker may hang.
     let is_sick = |broker| matches!(BrokerState::of(broker, true), BrokerState::Sick(_));
     if overview.cluster.brokers.iter().any(is_sick) {

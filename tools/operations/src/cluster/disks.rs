@@ -8,7 +8,7 @@ use futures_util::future::{BoxFuture, join_all};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{
-    Admin, ClusterSurvey, DescribedBroker, DescribedDirectory, DiskContent, TopicSpace,
+    Admin, ClusterOverview, DescribedBroker, DescribedDirectory, DiskContent, TopicSpace,
 };
 
 use super::single_broker::find_broker;
@@ -115,7 +115,7 @@ pub fn disks(
     order: DiskOrder,
 ) -> BoxFuture<'_, Result<DiskList, Failure>> {
     Box::pin(async move {
-        let overview = admin.survey().await?;
+        let overview = admin.overview().await?;
         let brokers = match broker {
             Some(id) => vec![find_broker(&overview, id)?],
             None => overview.cluster.brokers.iter().collect(),
@@ -126,7 +126,7 @@ pub fn disks(
 
 impl DiskList {
     pub(crate) async fn ask(
-        overview: &ClusterSurvey,
+        overview: &ClusterOverview,
         brokers: Vec<&DescribedBroker>,
         order: DiskOrder,
     ) -> Self {
@@ -149,7 +149,7 @@ impl DiskList {
 }
 
 async fn contents_of(
-    overview: &ClusterSurvey,
+    overview: &ClusterOverview,
     broker: &DescribedBroker,
 ) -> Result<Vec<DiskContent>, String> {
     if overview.silent.contains(&broker.id) {

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use thalweg_client::{
-    Admin, BrokerId, ClusterSurvey, DescribedBroker, DescribedDirectory, DescribedTopic,
+    Admin, BrokerId, ClusterOverview, DescribedBroker, DescribedDirectory, DescribedTopic,
 };
 use thalweg_config::DISK_FULL_PERCENT;
 use thalweg_problems::Racks;
@@ -35,7 +35,7 @@ struct DrainForecast {
 /// the [warnings](drain_warnings).
 pub async fn check_drain(admin: &Admin, broker: BrokerId) -> Result<Vec<String>, Failure> {
     admin.validate_drain(broker).await?;
-    let forecast = forecast(admin, &admin.survey().await?, &[broker]).await?;
+    let forecast = forecast(admin, &admin.overview().await?, &[broker]).await?;
     let Some(shortage) = forecast.shortage else { return Ok(forecast.rack_warnings) };
     let text = format!("the drain of broker {broker} would wait: {shortage}");
     let hint = format!(
@@ -48,7 +48,7 @@ pub async fn check_drain(admin: &Admin, broker: BrokerId) -> Result<Vec<String>,
 /// Warns of the racks whose loss would stop writes once these brokers are drained. A drain needs no
 /// right to describe topics, so a failure only leaves the warnings out.
 pub async fn drain_warnings(admin: &Admin, brokers: &[BrokerId]) -> Vec<String> {
-    let Ok(overview) = admin.survey().await else { return Vec::new() };
+    let Ok(overview) = admin.overview().await else { return Vec::new() };
     if brokers.is_empty() || racks_of(&overview.cluster.brokers).losable().next().is_none() {
         return Vec::new();
     }
@@ -57,7 +57,7 @@ pub async fn drain_warnings(admin: &Admin, brokers: &[BrokerId]) -> Vec<String> 
 
 async fn forecast(
     admin: &Admin,
-    overview: &ClusterSurvey,
+    overview: &ClusterOverview,
     drained: &[BrokerId],
 ) -> Result<DrainForecast, Failure> {
     let (topics, moves) =

@@ -25,7 +25,7 @@ pub struct FullDisks {
 impl FullDisks {
     /// Finds none if the cluster cannot be described, for example for lack of rights.
     pub async fn find(admin: &Admin) -> Self {
-        let mut brokers = admin.survey().await.map_or_default(|it| it.cluster.brokers);
+        let mut brokers = admin.overview().await.map_or_default(|it| it.cluster.brokers);
         brokers.retain(|broker| full_directories(broker).next().is_some());
         Self { brokers }
     }

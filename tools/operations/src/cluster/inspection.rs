@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use thalweg_client::{
-    Admin, BrokerId, ClusterSurvey, DescribedBroker, Moves, ReplicatedTopic, VoterAttendance,
+    Admin, BrokerId, ClusterOverview, DescribedBroker, Moves, ReplicatedTopic, VoterAttendance,
 };
 
 use super::progress::{CatchUp, catch_up};
@@ -18,7 +18,7 @@ const SAMPLE: Duration = Duration::from_millis(500);
 /// The state of a cluster.
 #[derive(Clone, Debug)]
 pub struct Inspection {
-    pub overview: ClusterSurvey,
+    pub overview: ClusterOverview,
     pub health: Health,
     /// The brokers with replicas that are not in sync.
     pub behind: Vec<CatchUp>,
@@ -41,7 +41,7 @@ impl Inspection {
 /// Asks all brokers. While replicas lag, measuring their speed takes half a second.
 pub fn inspect(admin: &Admin) -> BoxFuture<'_, Result<Inspection, Failure>> {
     Box::pin(async move {
-        let overview = admin.survey().await?;
+        let overview = admin.overview().await?;
         let (health, behind, voters, moves) = tokio::join!(
             health::find(&overview),
             look_twice(&overview),
@@ -53,7 +53,7 @@ pub fn inspect(admin: &Admin) -> BoxFuture<'_, Result<Inspection, Failure>> {
 }
 
 /// The moves, if a controller can report them. The rest of the status must not depend on it.
-async fn moves(overview: &ClusterSurvey) -> Option<Moves> {
+async fn moves(overview: &ClusterOverview) -> Option<Moves> {
     if !overview.cluster.is_current {
         return None;
     }
@@ -61,7 +61,7 @@ async fn moves(overview: &ClusterSurvey) -> Option<Moves> {
 }
 
 /// Takes two samples and returns the brokers with lagging replicas.
-async fn look_twice(overview: &ClusterSurvey) -> Result<Vec<CatchUp>, Failure> {
+async fn look_twice(overview: &ClusterOverview) -> Result<Vec<CatchUp>, Failure> {
     let admin = &overview.admin;
     if overview.cluster.brokers.len() <= 1 {
         return Ok(Vec::new());

@@ -50,7 +50,7 @@ pub struct ShownDrain {
 
 /// Asks a broker whose metadata is current.
 pub async fn moves(admin: &Admin) -> Result<Moves, Failure> {
-    Ok(admin.survey().await?.admin.describe_moves().await?)
+    Ok(admin.overview().await?.admin.describe_moves().await?)
 }
 
 impl MoveList {

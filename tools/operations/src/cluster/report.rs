@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use futures_util::future::{BoxFuture, join_all};
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, AdminError, ClusterSurvey, DescribedBroker};
+use thalweg_client::{Admin, AdminError, ClusterOverview, DescribedBroker};
 use thalweg_units::timestamp;
 
 use super::disks::{DiskList, DiskOrder};
@@ -162,7 +162,7 @@ fn with_own_settings(topic: thalweg_client::DescribedTopic) -> TopicDescription 
 }
 
 async fn ask_broker(
-    overview: &ClusterSurvey,
+    overview: &ClusterOverview,
     broker: &DescribedBroker,
 ) -> (ReportedBroker, Vec<MissingPart>) {
     let admin = &overview.admin;

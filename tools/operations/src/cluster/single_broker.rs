@@ -1,10 +1,13 @@
 //! Finds the broker for a question that only one broker can answer.
 
-use thalweg_client::{ClusterSurvey, DescribedBroker};
+use thalweg_client::{ClusterOverview, DescribedBroker};
 
 use crate::{Failure, FailureKind, values};
 
-pub(super) fn find_broker(overview: &ClusterSurvey, id: i32) -> Result<&DescribedBroker, Failure> {
+pub(super) fn find_broker(
+    overview: &ClusterOverview,
+    id: i32,
+) -> Result<&DescribedBroker, Failure> {
     let brokers = &overview.cluster.brokers;
     brokers.iter().find(|broker| broker.id.get() == id).ok_or_else(|| {
         let known = values::brokers(&brokers.iter().map(|broker| broker.id).collect::<Vec<_>>());

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{ClusterSurvey, DescribedBroker};
+use thalweg_client::{ClusterOverview, DescribedBroker};
 use thalweg_problems::ProblemKind;
 
 use super::balancer::ShownBalancer;
@@ -91,7 +91,7 @@ impl ClusterStatus {
     pub fn of(inspection: &Inspection) -> Self {
         let Inspection { overview, health, behind, voters, moves } = inspection;
         let moves = moves.as_ref();
-        let ClusterSurvey { cluster, silent, .. } = overview;
+        let ClusterOverview { cluster, silent, .. } = overview;
         Self {
             cluster: cluster.cluster.to_string(),
             controller: cluster.controller.get(),

@@ -1,6 +1,6 @@
 //! Names what fills a disk that is full, or soon will be.
 
-use thalweg_client::{BrokerId, ClusterSurvey, DescribedBroker};
+use thalweg_client::{BrokerId, ClusterOverview, DescribedBroker};
 use thalweg_problems::{Problem, ProblemKind};
 
 use crate::broker_state::full_directories;
@@ -8,7 +8,7 @@ use crate::cluster::{DiskList, DiskOrder, ShownDisk};
 
 /// Extends the messages about such disks. A message stays as it is if its broker does not describe
 /// its disks.
-pub(super) async fn add_to(problems: &mut [Problem], overview: &ClusterSurvey) {
+pub(super) async fn add_to(problems: &mut [Problem], overview: &ClusterOverview) {
     let is_about =
         |problem: &Problem, kind, broker| problem.is(kind) && problem.broker == Some(broker);
     let lacks_space = |broker: &&DescribedBroker| {
@@ -33,7 +33,7 @@ pub(super) async fn add_to(problems: &mut [Problem], overview: &ClusterSurvey) {
 fn entry_of(
     disk: &ShownDisk,
     list: &DiskList,
-    overview: &ClusterSurvey,
+    overview: &ClusterOverview,
 ) -> Option<(ProblemKind, usize)> {
     if disk.fullness().is_full {
         return Some((ProblemKind::BrokerSick, 0));

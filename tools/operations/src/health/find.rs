@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use thalweg_client::{Admin, AdminError, BrokerId, ClusterProblem, ClusterSurvey};
+use thalweg_client::{Admin, AdminError, BrokerId, ClusterOverview, ClusterProblem};
 use thalweg_problems::{Problem, ProblemKind};
 use tokio::time::timeout;
 
@@ -23,14 +23,14 @@ const QUESTION_MAX: Duration = Duration::from_secs(3);
 
 /// Like [`find`], for a caller without an overview.
 pub async fn ask_and_find(admin: &Admin) -> Health {
-    match admin.survey().await {
+    match admin.overview().await {
         Ok(overview) => find(&overview).await,
         Err(error) => Health::from_iter([not_checked(&error.to_string())]),
     }
 }
 
 /// All problems of the cluster. Never fails: a question without an answer is an entry.
-pub fn find(overview: &ClusterSurvey) -> BoxFuture<'_, Health> {
+pub fn find(overview: &ClusterOverview) -> BoxFuture<'_, Health> {
     Box::pin(async move {
         let (checked, attendance, obstacles) = tokio::join!(
             timeout(CHECK_MAX, overview.problems(None)),
@@ -75,7 +75,7 @@ pub fn find(overview: &ClusterSurvey) -> BoxFuture<'_, Health> {
 
 /// The reasons why a broker may not be stopped now, and the consequences of its stop. Other
 /// problems do not count.
-pub async fn before_stop(overview: &ClusterSurvey, stop: BrokerId) -> Result<Health, AdminError> {
+pub async fn before_stop(overview: &ClusterOverview, stop: BrokerId) -> Result<Health, AdminError> {
     let checked = overview.problems(Some(stop)).await?;
     let mut problems: Vec<_> = checked.problems.into_iter().map(problem_of).collect();
     for state in broker_states(overview) {
@@ -113,7 +113,7 @@ fn problem_of(reported: ClusterProblem) -> Problem {
 /// A problem for each broker that is not online. These replace the entries of the brokers' check,
 /// because the overview tells a full disk from a disk that hangs, and a fenced broker from one that
 /// is down.
-fn broker_states(overview: &ClusterSurvey) -> Vec<Problem> {
+fn broker_states(overview: &ClusterOverview) -> Vec<Problem> {
     let brokers = overview.cluster.brokers.iter();
     brokers
         .filter_map(|broker| {
@@ -124,7 +124,7 @@ fn broker_states(overview: &ClusterSurvey) -> Vec<Problem> {
 
 /// Adds the path and the error to each entry about an offline directory, because the metadata has
 /// neither. The entry of a single broker has both already.
-fn name_offline_directories(problems: &mut [Problem], overview: &ClusterSurvey) {
+fn name_offline_directories(problems: &mut [Problem], overview: &ClusterOverview) {
     let brokers = &overview.cluster.brokers;
     if brokers.len() == 1 {
         return;
@@ -148,7 +148,7 @@ fn replace(problems: &mut [Problem], better: Problem) -> Option<Problem> {
 
 /// The obstacles that keep the balancer from repairing the cluster. Without a controller it does
 /// not run.
-async fn obstacles(overview: &ClusterSurvey) -> Result<Vec<Problem>, AdminError> {
+async fn obstacles(overview: &ClusterOverview) -> Result<Vec<Problem>, AdminError> {
     if !overview.cluster.is_current || overview.cluster.brokers.len() <= 1 {
         return Ok(Vec::new());
     }

@@ -1,7 +1,7 @@
 //! Finds the problems of mirrors: nobody copies them, they have stopped, or they are far behind.
 //! Also reports the things in their source that are not copied at all.
 
-use thalweg_client::{ClusterSurvey, TimestampMs};
+use thalweg_client::{ClusterOverview, TimestampMs};
 use thalweg_problems::{Problem, ProblemKind};
 
 use crate::clock::wall_clock;
@@ -16,7 +16,10 @@ const DELAY_MS_MAX: i64 = 60_000;
 const NAMED_MAX: usize = 3;
 
 /// `count` is the number of all mirrors.
-pub(super) async fn problems(overview: &ClusterSurvey, count: u32) -> Result<Vec<Problem>, String> {
+pub(super) async fn problems(
+    overview: &ClusterOverview,
+    count: u32,
+) -> Result<Vec<Problem>, String> {
     if count == 0 {
         return Ok(Vec::new());
     }

@@ -1,11 +1,11 @@
 //! Counts the voters that answer. Voters are the brokers that keep the metadata and elect the
 //! controller, which takes a majority of them.
 
-use thalweg_client::{AdminError, BrokerId, ClusterSurvey, VoterAttendance};
+use thalweg_client::{AdminError, BrokerId, ClusterOverview, VoterAttendance};
 use thalweg_problems::{Problem, ProblemKind};
 
 /// The voters that have answered. In a cluster of one broker, the controller is the only one.
-pub async fn attendance(overview: &ClusterSurvey) -> Result<VoterAttendance, AdminError> {
+pub async fn attendance(overview: &ClusterOverview) -> Result<VoterAttendance, AdminError> {
     let mut voters = vec![overview.cluster.controller];
     if overview.cluster.brokers.len() > 1 {
         let listed = overview.admin.voters().await?.voters;

@@ -126,7 +126,7 @@ fn sample(
     Box::pin(async move {
         let (cluster, silent, admin) = match scope {
             Scope::Cluster => admin
-                .survey()
+                .overview()
                 .await
                 .map(|overview| (overview.cluster, overview.silent, overview.admin))?,
             Scope::TopicsAndGroups => (unknown_cluster(), Vec::new(), admin.clone()),

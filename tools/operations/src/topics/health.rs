@@ -15,7 +15,7 @@ const CHECK_MAX: Duration = Duration::from_secs(1);
 /// The findings of the cluster's check that the description of a topic lacks: damaged records, and
 /// a deleted topic of the same name. Empty if the check is slow or forbidden.
 pub async fn check_warnings(admin: &Admin, topic: &str) -> Vec<String> {
-    let check = Box::pin(async { admin.survey().await?.problems(None).await });
+    let check = Box::pin(async { admin.overview().await?.problems(None).await });
     let Ok(Ok(found)) = tokio::time::timeout(CHECK_MAX, check).await else { return Vec::new() };
     let warning = |problem: &ClusterProblem| match ProblemKind::from_code(&problem.code)? {
         ProblemKind::ReplicasDamaged | ProblemKind::RecordsLost => {

@@ -36,7 +36,7 @@ pub(crate) fn pairs<'de, D: Deserializer<'de>>(json: D) -> Result<Vec<(String, S
 
 /// The settings of any broker: all brokers apply the same defaults for deleting records.
 pub(super) async fn broker_settings(admin: &Admin) -> Option<Vec<BrokerSetting>> {
-    let overview = admin.survey().await.ok()?;
+    let overview = admin.overview().await.ok()?;
     let broker =
         overview.cluster.brokers.iter().find(|broker| !overview.silent.contains(&broker.id))?;
     admin.broker_settings(broker).await.ok()

@@ -100,7 +100,7 @@ impl DrainArgs {
 
 /// 0 for an unknown broker, which the controller refuses.
 async fn count_replicas(admin: &Admin, broker: BrokerId) -> Result<u32, Failure> {
-    let brokers = admin.survey().await?.cluster.brokers;
+    let brokers = admin.overview().await?.cluster.brokers;
     Ok(brokers.iter().find(|it| it.id == broker).map_or(0, |it| it.replicas))
 }
 

@@ -43,7 +43,7 @@ impl FolderOrder {
         if named.is_empty() {
             return Ok(orders);
         }
-        let brokers = admin.survey().await?.cluster.brokers;
+        let brokers = admin.overview().await?.cluster.brokers;
         for ((id, folder), replicas) in named {
             let broker = brokers.iter().find(|broker| broker.id == id);
             let mut directories = broker.into_iter().flat_map(|broker| &broker.directories);

@@ -94,7 +94,7 @@ impl RetireArgs {
         if !self.and_higher {
             return Ok(vec![BrokerId::new(self.id)]);
         }
-        let all = admin.survey().await?.cluster.brokers;
+        let all = admin.overview().await?.cluster.brokers;
         Ok(all.iter().map(|broker| broker.id).filter(|id| id.get() >= self.id).collect())
     }
 

@@ -27,11 +27,6 @@ const PRIVATE_WORDS: &[(&str, &str)] = &[
 
 /// The released names, in the forms in which files use them.
 const RELEASED_NAMES: &[&str] = &[
-    "ClusterSurvey",
-    "Admin::survey",
-    "Self::survey",
-    ".survey()",
-    "pub async fn survey(&self)",
     "thalweg_metadata_misfits_total",
     "thalweg_balancer_obstacles",
     "--sort trouble",
@@ -176,6 +171,6 @@ fn released_word_stays_in_the_files_of_its_meaning() {
 #[test]
 fn released_name_excuses_only_itself() {
     let count = |code: &str| used(&[Source::sample("client/src/a.rs", code)]).len();
-    assert_eq!(count("let overview: ClusterSurvey = admin.survey().await?;"), 0);
-    assert_eq!(count("let survey: ClusterSurvey = admin.survey().await?;"), 1);
+    assert_eq!(count("let order = GroupOrder::Trouble;"), 0);
+    assert_eq!(count("let trouble = GroupOrder::Trouble;"), 1);
 }
