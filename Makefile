@@ -127,13 +127,10 @@ registry-kills: ## rival schemas are registered at three brokers while their lea
 memory: ## the heap of three brokers must stop growing while 4,000 topics are created and deleted
 	N=$(or $(N),20) $(TEST) --test cost -- --include-ignored --nocapture memory::
 
-# The first run builds each release from the history. OLD_THALWEG names one binary to use instead.
-RELEASES ?= 0.6.0 $(if $(OLD_THALWEG),,0.5.0 0.4.0 0.3.0 0.2.0 0.1.0)
-upgrade-test: ## brokers of each earlier release and of this build in one cluster, under load: make upgrade-test RELEASES=0.1.0
-	for release in $(RELEASES); do \
-		old=$$(scripts/earlier-release.sh $$release) && \
-		OLD_THALWEG=$$old $(TEST) --test broker --test tools -- --include-ignored --nocapture upgrade:: || exit; \
-	done
+# The first run builds the previous release from the history. OLD_THALWEG names a binary to use instead.
+upgrade-test: ## brokers of the previous release and of this build in one cluster, under load; the migration of older metadata
+	old=$$(scripts/earlier-release.sh) && \
+	OLD_THALWEG=$$old $(TEST) --test broker --test tools -- --include-ignored --nocapture upgrade::
 
 # From a thousand histories on an optimised build, which takes longer, pays.
 OPTIMISED := $(shell test 0$(N) -ge 1000 && echo --release)

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Prints the path of the binary of an earlier release that may share a cluster with this build. The
-# first call builds the release from the repository's history into the folder of cache-folder.sh.
+# Prints the path of the binary of an earlier release. The first call builds the release
+# from the repository's history into the folder of cache-folder.sh.
 # OLD_THALWEG names a binary that is built already.
 #
 #     earlier-release.sh [--if-available] [VERSION]
 #
-# VERSION is 0.6.0 (the default), 0.5.0, 0.4.0, 0.3.0, 0.2.0 or 0.1.0.
+# The default is the previous release, 0.6.0: only it may share a cluster with this build. VERSION
+# can also be 0.5.0, 0.4.0, 0.3.0, 0.2.0 or 0.1.0, to record what these releases store.
 # With --if-available, a checkout without that history is no error, and nothing is printed.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -37,7 +37,6 @@ use thalweg_protocol::{BrokerId, PartitionIndex, TopicPartition};
 use self::partitions::Partitions;
 use crate::controller::is_healthy;
 use crate::metadata::image::{Broker, Image, Partition, Replica, Topic};
-use crate::metadata::record::OPERATIONS_SINCE;
 use crate::own_problem::OwnProblem;
 
 /// From this number of brokers on, the controller chooses several voters.
@@ -145,7 +144,7 @@ pub(crate) fn check(
 }
 
 /// The reason why a broker is sick; `None` if it is not. The message does not name the broker.
-pub fn cause_of_sickness(image: &Image, broker: &Broker) -> Option<SicknessCause> {
+pub fn cause_of_sickness(broker: &Broker) -> Option<SicknessCause> {
     if let Some(sickness) = broker.sickness {
         return Some(SicknessCause::new(
             sickness.code(),
@@ -155,9 +154,7 @@ pub fn cause_of_sickness(image: &Image, broker: &Broker) -> Option<SicknessCause
     let message = match broker.troubled.len() {
         0 => return None,
         count if count < broker.directories.len() => "one of its disks is full or hangs",
-        _ if image.metadata_version() >= OPERATIONS_SINCE => "its disk is full or hangs",
-        // Older metadata shows a quarantine only by calling all directories troubled.
-        _ => "its disk is full or hangs, or it is in quarantine; the controller's log says which",
+        _ => "its disk is full or hangs",
     };
     Some(SicknessCause::new("troubled", message))
 }
@@ -176,7 +173,7 @@ impl Check<'_> {
             (ProblemKind::BrokerDown, "is down, or has not finished its start".to_owned())
         } else if broker.stopping {
             (ProblemKind::BrokerStopping, "is stopping".to_owned())
-        } else if let Some(sickness) = cause_of_sickness(self.image, broker) {
+        } else if let Some(sickness) = cause_of_sickness(broker) {
             (ProblemKind::BrokerSick, format!("is sick: {sickness}"))
         } else if self.contact.silent.contains(&broker.id) {
             (ProblemKind::BrokerSilent, format!("does not answer at {}", broker.addresses()))

@@ -23,7 +23,6 @@ use crate::controller::{
 use crate::job::{JobResultSender, JobState, MetadataJob, Work};
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::image::Image;
-use crate::metadata::record::OPERATIONS_SINCE;
 use crate::metadata::request_id::RequestId;
 use crate::metadata_error::MetadataError;
 use crate::peers::{ClusterCall, ClusterReply, ControllerLink};
@@ -169,7 +168,6 @@ impl MetadataHandle {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<ControllerResponse, MetadataError>> {
         Box::pin(async move {
-            request.check_version(&self.image())?;
             let id = self.next_request();
             let Some(link) = &self.controller else {
                 return self.submit_as(id, request, timeout).await;
@@ -257,15 +255,13 @@ impl MetadataHandle {
     }
 
     /// The state of the balancer. The response arrives once [`MetadataHandle::image`] includes all
-    /// changes that the controller had made by then. Below metadata version 4 there is no balancer,
-    /// and the report is empty.
+    /// changes that the controller had made by then.
     pub fn describe_balance(
         &self,
         timeout: Duration,
     ) -> BoxFuture<'_, Result<BalanceReport, MetadataError>> {
         Box::pin(async move {
-            let has_balancer = self.image().metadata_version() >= OPERATIONS_SINCE;
-            let Some(controller) = self.controller.as_ref().filter(|_| has_balancer) else {
+            let Some(controller) = &self.controller else {
                 return Ok(BalanceReport::default());
             };
             let what = ClusterCall::DescribeBalance.name();

@@ -42,6 +42,7 @@ mod log;
 mod membership;
 mod metadata;
 mod metadata_error;
+mod migration;
 mod own_problem;
 mod peers;
 mod probe_turns;
@@ -120,15 +121,13 @@ pub use metadata::moves::{Move, MoveReason};
 pub use metadata::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     BrokerRemoved, CatalogBegun, CatalogWritten, ClusterCreated, ClusterRecovered,
-    ControllerChanged, CredentialsChanged, DEFAULTS_SINCE, DISK_MOVES_SINCE, DirectoryAssigned,
-    DirectoryRegistered, DrainChanged, FactorChanged, FormerPasswordChanged, GroupConfigChanged,
-    HeadsChanged, LeaderEpochsRaised, MAINTENANCE_SINCE, METADATA_VERSION, MIRRORS_SINCE,
-    MetadataRecord, MetadataVersionRaised, NamesLost, OPERATIONS_SINCE, OWNERS_SINCE,
-    PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QUEUES_SINCE,
-    QUORUM_SINCE, QuotaChanged, REGISTRY_SINCE, RequestsAnswered, SAFE_DEFAULTS_SINCE,
-    SHARING_SINCE, SaltKeyChosen, SettingsChanged, SicknessChanged, SpaceStopsChanged,
-    StoreClaimChanged, StoreProblemChanged, TIERING_SINCE, TopicConfigChanged, TopicCreated,
-    TopicDeleted, TopicRenamed, TopicsGone, VotersChanged, VotersChosen, WITNESSES_SINCE,
+    ControllerChanged, CredentialsChanged, DirectoryAssigned, DirectoryRegistered, DrainChanged,
+    FactorChanged, FormerPasswordChanged, GroupConfigChanged, HeadsChanged, LeaderEpochsRaised,
+    METADATA_VERSION, METADATA_VERSION_MIN, MetadataRecord, MetadataVersionRaised, NamesLost,
+    PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QuotaChanged,
+    RequestsAnswered, SAFE_DEFAULTS_SINCE, SaltKeyChosen, SettingsChanged, SicknessChanged,
+    SpaceStopsChanged, StoreClaimChanged, StoreProblemChanged, TopicConfigChanged, TopicCreated,
+    TopicDeleted, TopicRenamed, TopicsGone, VotersChanged, VotersChosen,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;
@@ -142,6 +141,7 @@ pub use metadata::trashed::{TopicMerge, Trashed, is_name_in_trash};
 pub use metadata::voters::{VoterId, Voters};
 pub use metadata::watches::{ImagePart, ImageWatch, ImageWatches};
 pub use metadata_error::{MetadataError, RequestResult};
+pub use migration::{MigrationError, MigrationStep, PeerRelease, check_peer, migration_step};
 pub use own_problem::OwnProblem;
 pub use peers::{
     BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerCallFailure, ControllerLink,

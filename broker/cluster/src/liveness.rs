@@ -34,7 +34,6 @@ use thalweg_runtime::Monotonic;
 use self::loss::Loss;
 use self::quarantine::Quarantine;
 use crate::metadata::image::{Broker, Image};
-use crate::metadata::record::{DEFAULTS_SINCE, OPERATIONS_SINCE};
 use crate::metadata::sickness::Sickness;
 use crate::peers::{Heartbeat, MeasuredLoss, Probed};
 use crate::request::ControllerRequest;
@@ -219,9 +218,6 @@ impl Liveness {
 
     /// The brokers that have to measure their packet loss now.
     pub fn begin_loss_round(&mut self, image: &Image) -> Vec<BrokerId> {
-        if image.metadata_version() < DEFAULTS_SINCE {
-            return Vec::new();
-        }
         self.loss.begin_loss_round(image, self.active_time)
     }
 
@@ -280,7 +276,7 @@ impl Liveness {
             }
             let is_over = session.witnessed_silence >= silence_max;
             session.is_dead = *broker != self.controller && (session.is_dead || is_over);
-            let requests = session.requests(image, known, self.sick.get(broker).copied());
+            let requests = session.requests(known, self.sick.get(broker).copied());
             if session.requested != requests || self.active_time >= session.requested_at + REPEAT {
                 due.extend(requests.iter().cloned());
                 session.requested = requests;
@@ -397,12 +393,7 @@ impl Session {
     }
 
     /// The requests for a state that the image does not show yet.
-    fn requests(
-        &self,
-        image: &Image,
-        known: &Broker,
-        sickness: Option<Sickness>,
-    ) -> Vec<ControllerRequest> {
+    fn requests(&self, known: &Broker, sickness: Option<Sickness>) -> Vec<ControllerRequest> {
         let broker = known.id;
         let broker_epoch = known.epoch;
         let mut requests = Vec::new();
@@ -413,7 +404,7 @@ impl Session {
             requests.extend((!known.fenced).then_some(fence));
             return requests;
         }
-        if sickness != known.sickness && image.metadata_version() >= OPERATIONS_SINCE {
+        if sickness != known.sickness {
             requests.push(ControllerRequest::ReportSickness { broker, broker_epoch, sickness });
         }
         let in_image = || FailingDirectories {

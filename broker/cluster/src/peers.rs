@@ -76,19 +76,17 @@ pub enum ClusterCall {
     Resigned,
     /// Asks any broker whether a log directory of `broker` is an older copy of the registered one.
     CheckDirectory { broker: BrokerId, directory: RegisteredDirectory },
-    /// Tells any broker the addresses of the caller, which the metadata may not have yet. Since
-    /// metadata version 4.
+    /// Tells any broker the addresses of the caller, which the metadata may not have yet.
     Announce { broker: BrokerId, endpoints: Vec<Endpoint> },
-    /// Tells the controller how a broker is doing. Sent from metadata version 4 on.
+    /// Tells the controller how a broker is doing.
     ReportUsage(BrokerUsage),
-    /// Asks for the state of the balancer. Sent from metadata version 4 on.
+    /// Asks for the state of the balancer.
     DescribeBalance,
-    /// Asks any broker to measure the packet loss to all others. Sent from metadata version 5 on.
+    /// Asks any broker to measure the packet loss to all others.
     MeasureLoss,
-    /// Asks any broker for its wall clock. Sent only to brokers that support metadata version 6.
+    /// Asks any broker for its wall clock.
     ReadClock,
-    /// Asks any broker for the problems that only it knows of. Sent to brokers that support
-    /// metadata version 6.
+    /// Asks any broker for the problems that only it knows of.
     DescribeProblems,
 }
 

@@ -8,7 +8,6 @@
 //! without changing anything. The rules are in `controller/`; this file only dispatches to them.
 
 use bytes::Bytes;
-use thalweg_config::Defaults;
 use thalweg_protocol::access::Acl;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{
@@ -27,11 +26,7 @@ use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::cluster_settings::SettingEdit;
 use crate::metadata::field::{MetadataField, variants};
 use crate::metadata::image::{Configs, Image, PartitionEpoch};
-use crate::metadata::record::{
-    ControllerChanged, DEFAULTS_SINCE, DISK_MOVES_SINCE, MAINTENANCE_SINCE, METADATA_VERSION,
-    MIRRORS_SINCE, MetadataRecord, OPERATIONS_SINCE, OWNERS_SINCE, QUEUES_SINCE, SHARING_SINCE,
-    TIERING_SINCE, WITNESSES_SINCE,
-};
+use crate::metadata::record::{ControllerChanged, METADATA_VERSION, MetadataRecord};
 use crate::metadata::sickness::Sickness;
 use crate::metadata::space_stop::SpaceStop;
 use crate::metadata::tiering::{CatalogName, KnownCatalog, StoreProblem};
@@ -242,7 +237,7 @@ requests! {
             sickness: Option<Sickness>,
         } = 24 -> Done {},
         /// Fences brokers that have crashed together with the controller. Only the controller
-        /// itself submits it, so it is never sent and works in every metadata version.
+        /// itself submits it, also before the migration.
         FenceTogether {
             /// The brokers, each with the epoch of its registration.
             starts: Vec<(BrokerId, BrokerEpoch)>,
@@ -484,55 +479,6 @@ variants! {
 }
 
 impl ControllerRequest {
-    /// Refuses a request that the cluster's metadata version lacks. The sender checks this, too,
-    /// because a controller of an earlier release could not decode the request.
-    pub(crate) fn check_version(&self, image: &Image) -> Result<(), Refusal> {
-        let is_default = |edit: &SettingEdit| Defaults::is_name(&edit.name);
-        let needed = match self {
-            Self::TrashTopics { .. }
-            | Self::RestoreTopic { .. }
-            | Self::KeepTrash { .. }
-            | Self::PurgeTopics { .. } => MAINTENANCE_SINCE,
-            Self::ChangeMerge { .. } | Self::ReportSpaceStops { .. } => SHARING_SINCE,
-            Self::AlterAccess { lists, .. }
-                if lists.iter().flatten().any(AccessEdit::is_of_former_password) =>
-            {
-                SHARING_SINCE
-            }
-            Self::ChangeDirectories { .. } => DISK_MOVES_SINCE,
-            Self::GrantProducerIds { .. } => OWNERS_SINCE,
-            Self::ChangeGroupConfigs { .. } => QUEUES_SINCE,
-            Self::PromoteTopics { .. } => MIRRORS_SINCE,
-            Self::AttachStore { order, .. } if order.chosen.is_some() => WITNESSES_SINCE,
-            Self::SuspectObjects { .. }
-            | Self::RestartUploads { .. }
-            | Self::ClearSuspicions { .. }
-            | Self::ConfirmSchemas { .. } => WITNESSES_SINCE,
-            Self::RaiseStarts { .. }
-            | Self::ExtendHeads { .. }
-            | Self::BeginCatalog { .. }
-            | Self::ConfirmCatalog { .. }
-            | Self::AttachStore { .. }
-            | Self::ReportStore { .. } => TIERING_SINCE,
-            Self::ReportDefaults { .. } => DEFAULTS_SINCE,
-            Self::ChangeSettings { edits, .. } if edits.iter().any(SettingEdit::is_of_sharing) => {
-                SHARING_SINCE
-            }
-            Self::ChangeSettings { edits, .. } if edits.iter().any(is_default) => DEFAULTS_SINCE,
-            Self::MoveReplicas { .. }
-            | Self::FinishMoves { .. }
-            | Self::ChangeFactor { .. }
-            | Self::RebuildInPlace { .. }
-            | Self::Drain { .. }
-            | Self::ChangeSettings { .. }
-            | Self::ElectLeaders { .. }
-            | Self::AlterAccess { .. } => OPERATIONS_SINCE,
-            _ => return Ok(()),
-        };
-        let found = image.metadata_version();
-        if found < needed { Err(Refusal::NotUpgraded { found, needed }) } else { Ok(()) }
-    }
-
     /// Plans the request: returns the records that change `image`, and the response for when they
     /// are committed.
     #[expect(clippy::too_many_lines, reason = "a flat table with one arm for each request")]
@@ -542,7 +488,6 @@ impl ControllerRequest {
         configured: &Rules,
         random: Random<'_>,
     ) -> Result<(Vec<MetadataRecord>, ControllerResponse), Refusal> {
-        self.check_version(image)?;
         let rules = &configured.with_defaults_of(image);
         let done = |records| (records, ControllerResponse::Done);
         match self {
@@ -645,7 +590,7 @@ impl ControllerRequest {
             Self::ChooseVoters { brokers, accept_single } => {
                 controller::choose_voters(image, brokers, *accept_single).map(done)
             }
-            Self::Upgrade { version } => controller::upgrade(image, *version, rules).map(done),
+            Self::Upgrade { version } => controller::upgrade(image, *version).map(done),
             Self::RemoveBroker { broker, accept_loss } => {
                 remove_broker(image, *broker, *accept_loss, rules)
             }

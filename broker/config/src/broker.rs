@@ -120,16 +120,17 @@ settings! {
             Allowed::Form("a list of voters such as \"1@broker-1.example:9092\"");
         /// The time for which all brokers must have run a release with a higher metadata version
         /// before the controller raises the cluster's. Until then any broker can be downgraded.
-        /// With "never", only `thalweg cluster upgrade` raises the version.
+        /// With "never", only `thalweg cluster upgrade` raises the version, and the broker refuses
+        /// to start with a version below 8.
         upgrade_delay_ms: Option<Millis> = Some(Millis::hours(24)),
             Allowed::Form("a time (such as 1500 or 12h), or \"never\"");
-        /// The metadata version of a cluster that this broker forms; with a lower version, brokers
-        /// of an earlier release can join. Not set: the highest version that all brokers of `join`
+        /// The metadata version of a cluster that this broker forms; with version 8, brokers of
+        /// release 0.6.0 can join. Not set: the highest version that all brokers of `join`
         /// support. Later starts ignore it.
-        initial_metadata_version: Option<u16> = None, Allowed::Count(3, 9);
+        initial_metadata_version: Option<u16> = None, Allowed::Count(8, 9);
         /// The mode of the balancer in a cluster that this broker forms, until
-        /// `thalweg cluster set balance=...` changes it. A cluster that this broker upgrades to
-        /// metadata version 4 gets at most "heal".
+        /// `thalweg cluster set balance=...` changes it. Data of release 0.1.0 gets at most
+        /// "heal".
         initial_balance: Balance = Balance::On, Allowed::OneOf(Balance::NAMES);
         /// Partitions of a new topic, unless its creator chooses.
         default_partitions: u32 = 1, Allowed::Count(1, 10_000);

@@ -21,9 +21,6 @@ pub(crate) fn copy(
     context: &GroupContext<'_>,
     copy: &CopyOffsets,
 ) -> Result<Each<()>, GroupError> {
-    if !context.has_queues {
-        return Err(GroupError::CopiesNeedUpgrade);
-    }
     let commit = copy.as_commit();
     let mut each = if copy.is_queue {
         check_copy_to_queue(groups, context, &commit)?
@@ -50,7 +47,7 @@ fn check_copy_to_queue(
     context: &GroupContext<'_>,
     commit: &Commit,
 ) -> Result<Each<()>, GroupError> {
-    let queue = groups.table.existing_queue(&commit.group, context);
+    let queue = groups.table.existing_queue(&commit.group);
     if let Err(error @ GroupError::NotQueue { .. }) = queue {
         return Err(error);
     }

@@ -162,14 +162,6 @@ pub enum GroupError {
     NotQueue { group: String },
     #[error("there is no queue {group:?}; create it with `thalweg queue create`")]
     UnknownQueue { group: String },
-    #[error(
-        "queues need metadata version 5; run `thalweg cluster upgrade` once all brokers have this release"
-    )]
-    QueuesNeedUpgrade,
-    #[error(
-        "copied offsets need metadata version 5; run `thalweg cluster upgrade` once all brokers have this release"
-    )]
-    CopiesNeedUpgrade,
     /// Consumers or workers of the group run in this cluster.
     #[error(
         "{name}: the group has made progress in this cluster, so its offset is not copied; `thalweg group delete-offsets` \
@@ -243,7 +235,6 @@ impl GroupError {
         match self {
             Self::InvalidGroup { .. } => ErrorCode::InvalidGroup,
             Self::InvalidRequest { .. } => ErrorCode::InvalidRequest,
-            Self::QueuesNeedUpgrade | Self::CopiesNeedUpgrade => ErrorCode::UnsupportedVersion,
             Self::OwnOffset { .. } | Self::OffsetReplaced { .. } => ErrorCode::OffsetConflict,
             Self::UnknownGroup { .. } | Self::UnknownQueue { .. } => ErrorCode::UnknownGroup,
             Self::UnknownMember { .. } => ErrorCode::UnknownMember,

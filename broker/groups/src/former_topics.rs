@@ -24,9 +24,6 @@ use crate::state::Groups;
 
 /// Makes the stored departures of a group match its former topics.
 pub(crate) fn note_departures(groups: &mut Groups, context: &GroupContext<'_>, name: &Name) {
-    if !context.has_maintenance {
-        return;
-    }
     let Some(group) = groups.table.get(name) else { return };
     let former = former_topics(group, context.topics);
     let stored: BTreeSet<TopicId> = group.departures.keys().copied().collect();

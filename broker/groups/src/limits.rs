@@ -1,7 +1,5 @@
 //! Limits on groups: the length of their names, and the numbers of groups, members and partitions.
 
-use std::ops::RangeInclusive;
-
 use crate::error::GroupError;
 use crate::group::Group;
 use crate::options::GroupContext;
@@ -14,8 +12,8 @@ const GROUP_BYTES_MAX: usize = 32_767;
 /// The maximum length of a queue's name, in bytes.
 const QUEUE_BYTES_MAX: usize = 255;
 
-/// The lengths of names that coordinators serve below metadata version 4.
-const EARLIER_GROUP_BYTES: RangeInclusive<usize> = 1..=255;
+/// The most bytes of a name that an error repeats.
+const SHOWN_BYTES_MAX: usize = 255;
 
 /// The maximum number of partitions in one request. Duplicates are processed like separate
 /// requests, in order.
@@ -55,14 +53,6 @@ pub fn check_queue_name(name: &str) -> Result<(), GroupError> {
     Ok(())
 }
 
-/// Checks that the cluster can have a queue with this name.
-pub(crate) fn check_queue(name: &str, context: &GroupContext<'_>) -> Result<(), GroupError> {
-    if !context.has_queues {
-        return Err(GroupError::QueuesNeedUpgrade);
-    }
-    check_queue_name(name)
-}
-
 /// Checks the number of partitions in a request.
 pub(crate) fn check_count(group: &str, count: usize) -> Result<(), GroupError> {
     if count <= ITEMS_MAX {
@@ -86,7 +76,7 @@ pub(crate) fn check_written(group: &str, count: usize) -> Result<(), GroupError>
 
 /// The start of a name, for an error that a response may have for each partition or member.
 pub(crate) fn shortened(name: &str) -> String {
-    name.split_at(name.floor_char_boundary(*EARLIER_GROUP_BYTES.end())).0.to_owned()
+    name.split_at(name.floor_char_boundary(SHOWN_BYTES_MAX)).0.to_owned()
 }
 
 /// Checks that the group has room for the offsets that a commit adds. It has `pending` lists of
@@ -110,14 +100,6 @@ pub(crate) fn check_offset_limit(
 pub(crate) fn has_room_for_starts(name: &str, group: &Group) -> bool {
     let count = group.starts.len() + group.subscriptions.len();
     count < STARTS_MAX.min(REQUEST_NAME_BYTES_MAX / name.len().max(1))
-}
-
-/// The error for something that a coordinator of an earlier release would refuse or misread.
-pub(crate) fn needs_upgrade(group: &str, what: &str) -> GroupError {
-    let what = format!(
-        "{what} needs metadata version 4; run `thalweg cluster upgrade` once all brokers have this release"
-    );
-    GroupError::InvalidRequest { group: shortened(group), what }
 }
 
 /// Checks the limits before a member joins, including those for a new group.
@@ -157,9 +139,6 @@ pub(crate) fn check_new_group(
     context: &GroupContext<'_>,
     group: &str,
 ) -> Result<(), GroupError> {
-    if !context.is_upgraded && !EARLIER_GROUP_BYTES.contains(&group.len()) {
-        return Err(needs_upgrade(group, "a name that is empty or has more than 255 bytes"));
-    }
     let count = groups.count() + context.groups_elsewhere;
     let user = context.user.map(|user| &**user);
     let max = groups.options.groups_max;

@@ -100,7 +100,7 @@ fn check_role(
     if role == MemberRole::Consumer {
         return groups.refuse_queue(&beat.group);
     }
-    match groups.table.existing_queue(&beat.group, context) {
+    match groups.table.existing_queue(&beat.group) {
         Err(GroupError::UnknownQueue { .. }) if role == MemberRole::ShareConsumer => Ok(()),
         found => found.map(drop),
     }

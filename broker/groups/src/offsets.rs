@@ -12,8 +12,7 @@ use thalweg_safeguards::defects::{Defect, planted};
 use crate::error::GroupError;
 use crate::group::Group;
 use crate::limits::{
-    self, check_count, check_group, check_named_group, check_offset_limit, check_written,
-    needs_upgrade, shortened,
+    self, check_count, check_group, check_named_group, check_offset_limit, check_written, shortened,
 };
 use crate::options::GroupContext;
 use crate::partitions::Partitions;
@@ -130,11 +129,6 @@ fn check_item(
     let number = usize::try_from(topic_partition.partition.get()).unwrap_or(usize::MAX);
     if number >= facts.partitions {
         return Err(GroupError::UnknownPartition { name: name() });
-    }
-    // Earlier releases take only -1 for "no offset", and would give other negative offsets to
-    // Thalweg's own clients.
-    if item.offset < Offset::NONE && !commit.is_strict && !context.is_upgraded {
-        return Err(needs_upgrade(&commit.group, "an offset below -1"));
     }
     if item.offset < Offset::ZERO && commit.is_strict {
         return Err(GroupError::InvalidRequest {

@@ -238,14 +238,6 @@ pub struct GroupContext<'a> {
     pub connection: Option<&'a ClientConnection>,
     /// Whether the controller has confirmed recently that this broker's metadata is current.
     pub has_current_lease: bool,
-    /// Whether the cluster has metadata version 4, so that no coordinator of an earlier release
-    /// reads these records.
-    pub is_upgraded: bool,
-    /// Whether the cluster has metadata version 5, which queues and copied offsets need.
-    pub has_queues: bool,
-    /// Whether the cluster has metadata version 7, which adds the facts for its maintenance.
-    /// Departures from topics and guests need that version.
-    pub has_maintenance: bool,
     /// Whether the cluster has metadata version 9, which adds the facts that safe defaults need.
     pub has_safe_defaults: bool,
 }

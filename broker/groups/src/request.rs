@@ -567,20 +567,6 @@ impl Request {
         }
     }
 
-    /// Whether the request may write the records of transactions, which earlier releases do not
-    /// know.
-    pub(crate) const fn needs_transactions(&self) -> bool {
-        matches!(
-            self,
-            Self::Transaction(..)
-                | Self::CheckOrphans(_)
-                | Self::Confirm(_)
-                | Self::CommitInTransaction(_)
-                | Self::WriteMarker(_)
-                | Self::AbortOrphan(..)
-        )
-    }
-
     /// Whether the response waits for other members, up to the timeouts that they have chosen.
     pub fn has_own_deadline(&self) -> bool {
         matches!(self.bare(), Self::Join(_) | Self::Sync(_))

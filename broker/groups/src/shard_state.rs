@@ -57,14 +57,11 @@ impl ShardState {
     pub fn round(&mut self, requests: Vec<Request>, context: &GroupContext<'_>) -> Round {
         let begun = requests.into_iter().map(|request| self.begin(request, context)).collect();
         let round = self.groups.answer_round(begun, context);
-        self.finish(round, context)
+        self.finish(round)
     }
 
     #[expect(clippy::too_many_lines, reason = "a flat table")]
     fn begin(&mut self, request: Request, context: &GroupContext<'_>) -> RoundStep {
-        if !context.is_upgraded && request.needs_transactions() {
-            return RoundStep::Answered(Err(TransactionError::NeedsUpgrade.into()));
-        }
         let Self { groups, transactions } = self;
         RoundStep::Answered(match request {
             Request::Heartbeat(beat) => return enter(groups, beat, MemberRole::Consumer, context),
@@ -176,11 +173,9 @@ impl ShardState {
     /// Ends sessions, waits and transactions, and repeats markers. All requests received up to
     /// `processed_until` were processed, so deadlines pass against that time.
     pub fn tick(&mut self, context: &GroupContext<'_>, processed_until: Monotonic) -> Round {
-        if context.is_upgraded {
-            self.transactions.tick(context, processed_until);
-        }
+        self.transactions.tick(context, processed_until);
         let round = self.groups.tick(context, processed_until);
-        self.finish(round, context)
+        self.finish(round)
     }
 
     /// Forgets pending requests whose clients are gone.
@@ -210,24 +205,22 @@ impl ShardState {
     /// Deletes expired offsets, transactional ids and last markers. Checks the whole shard, so call
     /// it rarely.
     pub fn clean(&mut self, context: &GroupContext<'_>) -> Round {
-        if context.is_upgraded
-            && let Some(time) = context.expiry_time()
-        {
+        if let Some(time) = context.expiry_time() {
             self.transactions.expire_ids(time);
             pending_offsets::expire_markers(&mut self.groups, time);
         }
         let round = self.groups.clean(context);
-        self.finish(round, context)
+        self.finish(round)
     }
 
     /// Completes a round of the groups with the results of the transactions. A response that needs
     /// a *barrier* must wait for a write, which a deposed coordinator cannot commit. Any record
     /// serves for that.
-    fn finish(&mut self, mut round: Round, context: &GroupContext<'_>) -> Round {
+    fn finish(&mut self, mut round: Round) -> Round {
         self.transactions.add_to(&mut round);
         let needs_barrier = std::mem::take(&mut self.groups.needs_barrier)
             | std::mem::take(&mut self.transactions.needs_barrier);
-        if needs_barrier && round.records.is_empty() && context.is_upgraded {
+        if needs_barrier && round.records.is_empty() {
             round.records.push(ShardRecord::Barrier);
         }
         round

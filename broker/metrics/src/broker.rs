@@ -221,12 +221,11 @@ impl Metrics {
 }
 
 /// The values of the label `cause`.
-const CAUSES: [&str; 8] = [
+const CAUSES: [&str; 7] = [
     "cut_off",
     "flapping",
     "hanging_disk",
     "packet_loss",
-    "quarantine",
     "slow_disk",
     "stuck_metadata",
     "unreachable",

@@ -21,14 +21,7 @@ pub struct QueueContext<'a> {
     pub settings: &'a GroupSettings,
     /// The latest time at which these settings are known to have been current.
     pub settings_confirmed: Option<Monotonic>,
-    /// Whether the cluster has metadata version 6, so that every leader reads summaries and the
-    /// flags of entries.
-    pub has_summaries: bool,
-    /// Whether it has metadata version 7, so that every broker reads saves and receipts with a
-    /// [`Generation`](crate::Generation).
-    pub has_generations: bool,
-    /// Whether the shard may lend share consumers to other leaders. That needs several brokers, and
-    /// metadata version 8.
+    /// Whether the shard may lend share consumers to other leaders. That needs several brokers.
     pub lends_members: bool,
     pub limits: QueueLimits,
     pub logs: &'a dyn Logs,

@@ -122,7 +122,7 @@ impl DeliveryBuilder {
         }
     }
 
-    pub(crate) fn build(self, generation: Option<Generation>) -> Option<Delivery> {
+    pub(crate) fn build(self, generation: Generation) -> Option<Delivery> {
         let records = self.records();
         (!records.is_empty()).then_some(Delivery { records, acquired: self.acquired, generation })
     }

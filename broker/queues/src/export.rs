@@ -18,7 +18,7 @@ use crate::backlog::Backlog;
 use crate::chunk::key_hash;
 use crate::entries::{ATTEMPTS_MAX, EntryState, JobEntry};
 use crate::history::DeadLetterHistory;
-use crate::stored::{ENTRIES_MAX, Format, Preamble, StoredQueue, begin_entries, put_entry};
+use crate::stored::{ENTRIES_MAX, Preamble, StoredQueue, begin_entries, put_entry};
 
 /// Joins a snapshot and its deltas. The result is empty if the queue's start offset alone describes
 /// its state.
@@ -96,7 +96,7 @@ pub fn import_save(exported: &Bytes, end_max: Offset) -> Result<Save, DecodeErro
 pub struct ExportSummary {
     /// The offset up to which the log is scanned.
     pub scanned_end: Offset,
-    /// No job from this offset on was delivered or changed. `None` below metadata version 6.
+    /// No job from this offset on was delivered or changed. `None` for an old export.
     pub touched_end: Option<Offset>,
     pub dead_jobs: u64,
 }
@@ -163,8 +163,7 @@ pub(crate) fn encode<'a>(
     for (offset, entry) in entries {
         let unlocked =
             entry.lock().map(|_| JobEntry { state: EntryState::Available, ..entry.clone() });
-        let format = Format { has_flags: true, attempts_max: 0 };
-        put_entry(&mut bytes, *offset, Some(unlocked.as_ref().unwrap_or(entry)), format);
+        put_entry(&mut bytes, *offset, Some(unlocked.as_ref().unwrap_or(entry)), 0);
     }
     bytes
 }

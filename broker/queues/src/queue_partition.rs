@@ -184,7 +184,7 @@ impl QueuePartition {
             stored.replay(save.start, &save.entries, locks_end)?;
         }
         let StoredQueue { mut entries, preamble, mut history, generation } = stored;
-        if newest.is_none() && context.has_summaries {
+        if newest.is_none() {
             history = DeadLetterHistory::beginning_at(end, context.wall);
         }
         history.truncate(end);
@@ -230,7 +230,7 @@ impl QueuePartition {
             idle_call: IdleCall::FIRST,
             letters: Vec::new(),
             letters_resume: context.now,
-            saver: Saver::new(opened, generation, seed, context),
+            saver: Saver::new(opened, generation, seed),
             unsaved: Vec::new(),
             // Until a save has the first offset, the next leader would choose a later one.
             is_urgent: newest.is_none() || is_outdated,
@@ -397,12 +397,8 @@ impl QueuePartition {
         let lock = context.settings.lock_duration.max(self.locks_end.since(context.now));
         self.summarize(context);
         let preamble = Preamble { summary: self.summary, scan: self.scan };
-        let content = SaveContent {
-            backlog: &mut self.backlog,
-            history: &mut self.history,
-            preamble: context.has_summaries.then_some(preamble),
-            lock,
-        };
+        let content =
+            SaveContent { backlog: &mut self.backlog, history: &mut self.history, preamble, lock };
         self.saver.save(self.id, self.random.u64(..), content, context)
     }
 

@@ -57,7 +57,7 @@ pub enum Acknowledgement {
     Receipt(Receipt, JobDecision),
     /// Records that the request's member has locked. The ranges must ascend.
     Ranges(Vec<OffsetRange>),
-    /// The changes of one partition are applied in their order. They need metadata version 6.
+    /// The changes of one partition are applied in their order.
     Change(ChangedJob),
     List(JobFilter),
 }
@@ -160,8 +160,7 @@ pub struct Delivery {
     /// Batches with exactly these records.
     pub records: Bytes,
     pub acquired: Vec<AcquiredRange>,
-    /// `None` before metadata version 7.
-    pub generation: Option<Generation>,
+    pub generation: Generation,
 }
 
 /// Why an acknowledgement or a partition has failed.

@@ -15,7 +15,7 @@ use crate::effect::QueuePartitionId;
 use crate::epochs::epochs_below;
 use crate::history::DeadLetterHistory;
 use crate::request::Generation;
-use crate::stored::{Format, Preamble, begin_entries, put_entry, put_generation};
+use crate::stored::{Preamble, begin_entries, put_entry, put_generation};
 
 /// The size that the deltas may reach together, however small their snapshot is.
 const DELTAS_BYTES_MIN: usize = 16 * 1024;
@@ -24,8 +24,7 @@ const DELTAS_BYTES_MIN: usize = 16 * 1024;
 pub(crate) struct SaveContent<'a> {
     pub(crate) backlog: &'a mut Backlog,
     pub(crate) history: &'a mut DeadLetterHistory,
-    /// `None` before metadata version 6.
-    pub(crate) preamble: Option<Preamble>,
+    pub(crate) preamble: Preamble,
     /// No lock lasts longer than this from now.
     pub(crate) lock: Duration,
 }
@@ -57,16 +56,11 @@ struct NewestSave {
 impl Saver {
     /// Continues the `stored` generation. A state that no leader of this cluster has saved yet gets
     /// a new generation from the random `seed`.
-    pub(crate) fn new(
-        opened: &Opened,
-        stored: Generation,
-        seed: u64,
-        context: &QueueContext<'_>,
-    ) -> Self {
+    pub(crate) fn new(opened: &Opened, stored: Generation, seed: u64) -> Self {
         let is_new =
             opened.saves.last().is_none_or(|save| save.leader_epoch == LeaderEpoch::COPIED);
         let random = Generation::from_seed(seed);
-        let generation = if is_new && context.has_generations { random } else { stored };
+        let generation = if is_new { random } else { stored };
         Self {
             basis: opened.basis,
             generation,
@@ -102,8 +96,7 @@ impl Saver {
         SaveContent { backlog, history, preamble, lock }: SaveContent<'_>,
         context: &QueueContext<'_>,
     ) -> Save {
-        let format =
-            Format { has_flags: preamble.is_some(), attempts_max: context.settings.attempts_max };
+        let attempts_max = context.settings.attempts_max;
         let start = backlog.start();
         let end = backlog.end();
         let changed = backlog.entries.take_changes();
@@ -113,11 +106,11 @@ impl Saver {
         let before =
             self.newest.filter(|newest| is_same_epoch && newest.slot < context.limits.deltas_max);
         let mut slot = before.map_or(0, |before| before.slot + 1);
-        let mut entries = begin_entries(preamble, &history.take_unsaved());
+        let mut entries = begin_entries(Some(preamble), &history.take_unsaved());
         let mut epochs = Vec::new();
         if slot > 0 {
             for offset in changed.iter_from(start) {
-                put_entry(&mut entries, offset, backlog.entries.get(offset), format);
+                put_entry(&mut entries, offset, backlog.entries.get(offset), attempts_max);
             }
             self.deltas_bytes += entries.len();
             if self.deltas_bytes > self.snapshot_bytes.max(DELTAS_BYTES_MIN) {
@@ -126,10 +119,10 @@ impl Saver {
         }
         if slot == 0 {
             epochs = epochs_below(context.logs, partition.topic_partition, end);
-            entries = begin_entries(preamble, &history.all());
+            entries = begin_entries(Some(preamble), &history.all());
             put_generation(&mut entries, self.generation);
             for (offset, entry) in backlog.entries.by_offset() {
-                put_entry(&mut entries, *offset, Some(entry), format);
+                put_entry(&mut entries, *offset, Some(entry), attempts_max);
             }
             self.snapshot_bytes = entries.len();
             self.deltas_bytes = 0;

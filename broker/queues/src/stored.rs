@@ -32,18 +32,11 @@ const DEAD: u8 = 4;
 const CURSOR: u8 = 5;
 const STATE_BITS: u8 = 0x07;
 
-/// The flags that are added to a state. All but the first need metadata version 6.
+/// The flags that are added to a state.
 const HAS_HASH: u8 = 0x80;
 const IS_REDRIVEN: u8 = 0x40;
 const IS_HASTENED: u8 = 0x20;
 const HAS_MEMBER: u8 = 0x10;
-
-/// The rules for writing entries.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Format {
-    pub(crate) has_flags: bool,
-    pub(crate) attempts_max: u16,
-}
 
 /// The state that a snapshot and its deltas give.
 #[derive(Debug, Default)]
@@ -64,8 +57,7 @@ pub(crate) fn begin_entries(preamble: Option<Preamble>, events: &Events) -> Vec<
     writer.into_bytes().into()
 }
 
-/// Appends the generation to a snapshot. The default is left out, so that earlier releases can read
-/// the save.
+/// Appends the generation to a snapshot. The default, which old states have, is left out.
 pub(crate) fn put_generation(target: &mut Vec<u8>, generation: Generation) {
     if generation != Generation::default() {
         target.extend_from_slice(&GENERATION_MARK.get().to_be_bytes());
@@ -78,7 +70,7 @@ pub(crate) fn put_entry(
     target: &mut Vec<u8>,
     offset: Offset,
     entry: Option<&JobEntry>,
-    format: Format,
+    attempts_max: u16,
 ) {
     target.extend_from_slice(&offset.get().to_be_bytes());
     let Some(entry) = entry else { return target.push(GONE) };
@@ -87,7 +79,7 @@ pub(crate) fn put_entry(
     // attempts make their locks worth waiting for.
     let drops_lock = matches!(holder, Some(Holder::Member(_) | Holder::Former(_)))
         && entry.hash.is_none()
-        && entry.attempts_left(format.attempts_max) != Some(0);
+        && entry.attempts_left(attempts_max) != Some(0);
     let state = match entry.state {
         EntryState::Locked(_) if drops_lock => AVAILABLE,
         EntryState::Available | EntryState::Held => AVAILABLE,
@@ -96,7 +88,7 @@ pub(crate) fn put_entry(
         EntryState::Dead(_) => DEAD,
         EntryState::Cursor => CURSOR,
     };
-    let member = match holder.filter(|_| state == LOCKED && format.has_flags) {
+    let member = match holder.filter(|_| state == LOCKED) {
         None | Some(Holder::Receipt) => None,
         Some(Holder::Member(member)) => Some(Holder::hash_of(member)),
         Some(Holder::Former(hash)) => Some(*hash),
@@ -189,7 +181,7 @@ mod tests {
 
     use super::*;
 
-    const FORMAT: Format = Format { has_flags: true, attempts_max: 5 };
+    const ATTEMPTS_MAX: u16 = 5;
 
     const PREAMBLE: Preamble = Preamble {
         summary: QueueSummary {
@@ -267,19 +259,11 @@ mod tests {
             (Some(redriven), "6100020001"),
         ] {
             let mut bytes = Vec::new();
-            put_entry(&mut bytes, Offset::new(7), entry.as_ref(), FORMAT);
+            put_entry(&mut bytes, Offset::new(7), entry.as_ref(), ATTEMPTS_MAX);
             assert_eq!(hex(&bytes), format!("0000000000000007{expected}"));
             let mut reader = Reader::new(bytes.split_off(8).into());
             assert_eq!(take_entry(&mut reader, Monotonic::ZERO), Ok(entry));
         }
-    }
-
-    #[test]
-    fn earlier_releases_get_no_flag() {
-        let entry = JobEntry::new(Some(1), lock(Holder::Member("m".into())));
-        let mut bytes = begin_entries(None, &history(1).all());
-        put_entry(&mut bytes, Offset::new(7), Some(&entry), Format { has_flags: false, ..FORMAT });
-        assert_eq!(hex(&bytes), "00000000000000078300000000000000000001");
     }
 
     #[test]
@@ -314,8 +298,7 @@ mod tests {
     fn largest_snapshot_fits_into_a_save() {
         let mut entry = Vec::new();
         let largest = JobEntry::new(Some(1), EntryState::Delayed(TimestampMs::new(1)));
-        put_entry(&mut entry, Offset::ZERO, Some(&largest), FORMAT);
-        assert!(entry.len() * ENTRIES_MAX <= 1_000_000, "the limit of release 0.3.0");
+        put_entry(&mut entry, Offset::ZERO, Some(&largest), ATTEMPTS_MAX);
         let mut preamble = begin_entries(Some(PREAMBLE), &history(2_000).all());
         put_generation(&mut preamble, Generation(1));
         assert!(preamble.len() + entry.len() * ENTRIES_MAX <= ENTRIES_BYTES_MAX);

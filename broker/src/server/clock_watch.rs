@@ -10,8 +10,8 @@ mod file;
 mod schedule;
 
 use std::mem::discriminant;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_cluster::{ControllerService, read_clocks};
@@ -22,7 +22,6 @@ use thalweg_runtime::{
     CLOCK_DIFFERENCE_MAX, Clock, ClockDistrust, GuardedClock, Monotonic, PeerTime, PeerTimes,
     run_blocking,
 };
-use thalweg_safeguards::MutexExt;
 use thalweg_storage::LogDir;
 use tokio::sync::Notify;
 
@@ -39,9 +38,6 @@ const TICK: Duration = Duration::from_millis(500);
 /// The time for the other brokers to confirm the clock after a start. Until then, an unconfirmed
 /// clock is not reported.
 const START_MAX: Duration = Duration::from_secs(30);
-
-/// The time for which an answer of the controller counts. An idle broker gets an answer every 10 s.
-const CONTROLLER_TIME_KEPT: Duration = Duration::from_secs(15);
 
 /// The pause after a failed write of the state.
 const STORE_AGAIN: Duration = Duration::from_mins(1);
@@ -67,9 +63,6 @@ pub(super) struct ClockWatch {
     options: ClockWatchOptions,
     file: ClockFile,
     is_unsaved: Notify,
-    /// The last answer to a report of the usage. A controller of 0.3.0 tells its time in no other
-    /// way.
-    controller_time: Mutex<Option<(BrokerId, PeerTime)>>,
     differs_from_controller: AtomicBool,
 }
 
@@ -113,17 +106,15 @@ impl ClockWatch {
             options,
             file,
             is_unsaved: Notify::new(),
-            controller_time: Mutex::default(),
             differs_from_controller: AtomicBool::new(false),
         }
     }
 
-    /// Takes the time of the controller, and shows the difference.
+    /// Shows the difference to the time of the controller.
     pub(super) fn controller_answered(&self, controller: BrokerId, time: PeerTime) {
         let ClockWatchOptions { clock, metrics, .. } = &self.options;
         let difference = time.difference(clock.uptime(), clock.wall());
         metrics.clock_difference.set(difference);
-        *self.controller_time.locked() = Some((controller, time));
         let differs = difference >= CLOCK_DIFFERENCE_MAX;
         if !self.differs_from_controller.swap(differs, Ordering::Relaxed) && differs {
             tracing::warn!(
@@ -172,16 +163,12 @@ impl ClockWatch {
 
     async fn read(&self, is_asked: impl Fn(BrokerId) -> bool) -> PeerTimes {
         let ClockWatchOptions { clock, service, .. } = &self.options;
-        let known = *self.controller_time.locked();
-        let known =
-            known.filter(|(_, time)| clock.uptime().since(time.received) < CONTROLLER_TIME_KEPT);
-        read_clocks(service, is_asked, known, |peers| clock.is_confirmed_by(peers)).await
+        read_clocks(service, is_asked, |peers| clock.is_confirmed_by(peers)).await
     }
 
     /// Stores the state if it has changed. Returns false after an error. Blocks on the disk.
     pub(super) fn save(&self) -> bool {
-        let metadata_version = self.options.service.image().metadata_version();
-        let saved = self.file.update(metadata_version, || self.options.clock.observe());
+        let saved = self.file.update(|| self.options.clock.observe());
         saved
             .inspect_err(|error| tracing::warn!(%error, "the state of the clock is not stored"))
             .is_ok()

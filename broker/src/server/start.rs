@@ -7,8 +7,9 @@
 //!    checkpoints, clean mark), and replays their journals
 //!    (`broker/storage/src/journal/replay.rs`).
 //! 3. `start/metadata.rs` opens the copy of the metadata, or sets a damaged copy aside once a
-//!    controller answers. `start/join.rs` asks `broker/cluster/src/identity.rs` (a table) whether
-//!    this broker is a voter, keeps the metadata alone, copies it, or must not start.
+//!    controller answers. With old metadata, `start/migration.rs` waits until no earlier release
+//!    answers. `start/join.rs` asks `broker/cluster/src/identity.rs` (a table) whether this broker
+//!    is a voter, keeps the metadata alone, copies it, or must not start.
 //! 4. If it has no cluster, `broker/cluster/src/forming.rs` (pure) decides whether it joins one, or
 //!    forms one with the other brokers of its `join` list; `start/forming.rs` asks them, at every
 //!    address of each name.
@@ -43,6 +44,7 @@ mod listening;
 mod lost_metadata;
 mod marks;
 mod metadata;
+mod migration;
 mod parts;
 mod recovery;
 mod removal;

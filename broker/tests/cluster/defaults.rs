@@ -89,20 +89,3 @@ async fn default_of_the_cluster_reaches_running_partitions() {
     until("all brokers have the default", || (1..=3).all(agrees)).await;
     assert_eq!(within(client.admin().check_cluster(None)).await.unwrap().warnings, []);
 }
-
-#[tokio::test]
-async fn brokers_report_their_defaults_from_version_5_on() {
-    let mut cluster = Cluster::start(0);
-    let first = config(&cluster, 1, &[("retention.ms", "1")]);
-    cluster.start_with(1, BrokerConfig { initial_metadata_version: Some(4), ..first });
-    cluster.start_broker(2);
-    let admin = cluster.client().admin();
-    let refusal = within(admin.alter_cluster(AlterCluster::new().set(RETENTION, "1d"))).await;
-    assert!(refusal.unwrap_err().to_string().contains("needs metadata version 5"));
-    let image = cluster.image(1);
-    assert_eq!([1, 2].map(|it| image.settings().stored(BrokerId::new(it)).count()), [0, 0]);
-
-    until("broker 2 is unfenced", || cluster.image(1).live_brokers().count() == 2).await;
-    within(cluster.client_of(1).admin().upgrade_cluster()).await.unwrap();
-    until("both have reported", || cluster.image(2).settings().disagreements().len() == 1).await;
-}

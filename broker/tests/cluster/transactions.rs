@@ -157,7 +157,7 @@ async fn ended_transactions_are_no_lag_on_any_broker() {
     }
     let described = async || {
         let mut groups = within(client.admin().describe_groups(&["readers"])).await.unwrap();
-        groups.remove(0).offsets.remove(0).partitions
+        groups.remove(0).group.offsets.remove(0).partitions
     };
     thalweg_harness::until_async("both markers, and no lag", async || {
         described().await.iter().all(|it| (it.high_watermark.get(), it.lag_records) == (4, 0))
@@ -240,13 +240,4 @@ async fn transactional_id_recovers_from_lost_records() {
     assert!(!new_instance_commits(&client, "refused").await, "the shard has lost nothing");
     assert!(new_instance_commits(&client, "k").await || new_instance_commits(&client, "k").await);
     assert_committed(&client, &[BEFORE.as_slice(), &["k"]].concat()).await;
-}
-
-#[tokio::test]
-async fn transactions_are_refused_before_the_upgrade() {
-    let mut cluster = Cluster::start(0);
-    cluster.start_with(1, BrokerConfig { initial_metadata_version: Some(3), ..cluster.config(1) });
-    let refused = within(cluster.client().producer().transactional(ID)).await.unwrap_err();
-    assert_eq!(refused.code(), Some(ErrorCode::UnsupportedVersion));
-    assert!(refused.to_string().contains("thalweg cluster upgrade"), "{refused}");
 }

@@ -8,7 +8,7 @@
 
 use std::path::Path;
 
-use thalweg_cluster::QUORUM_SINCE;
+use thalweg_cluster::METADATA_VERSION_MIN;
 use thalweg_harness::copy_folder;
 use thalweg_test::internal::cluster::{Cluster, in_sync, publish, read, voters_until};
 
@@ -19,9 +19,7 @@ async fn cluster_without_voters_gets_three() {
     for number in 1..=3 {
         copy_folder(&golden.join(number.to_string()), &cluster.config(number).data_dirs[0]);
         cluster.start_broker(number);
-        // Until the last broker is upgraded, it must be able to read every entry.
-        let expected = if number < 3 { 2 } else { QUORUM_SINCE };
-        assert_eq!(cluster.image(number).metadata_version(), expected);
+        assert_eq!(cluster.image(number).metadata_version(), METADATA_VERSION_MIN);
     }
     let client = cluster.client();
     voters_until(&client, 3).await;

@@ -80,17 +80,6 @@ async fn commits_a_transaction() {
     assert_eq!(read, "a\nb\n");
 }
 
-/// It tried again until its timeout, and did not say why.
-#[tokio::test]
-#[ignore = "needs kcat"]
-async fn transaction_before_the_upgrade_fails_with_a_reason() {
-    let fixture = Fixture::start_with(|config| config.initial_metadata_version = Some(3));
-    let kcat = Kcat::for_broker(&fixture);
-    let output = kcat.output("-P -t new -X transactional.id=payments", "").await;
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(!output.status.success() && errors.contains("metadata version 4"), "{errors}");
-}
-
 /// Up to release 2.11, librdkafka compresses only if certain versions are listed, and says nothing
 /// otherwise.
 #[tokio::test]

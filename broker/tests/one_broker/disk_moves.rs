@@ -28,12 +28,7 @@ pub struct TwoDisks {
 
 impl TwoDisks {
     pub async fn start() -> Self {
-        Self::start_at(None).await
-    }
-
-    async fn start_at(metadata_version: Option<u16>) -> Self {
-        let mut fixture =
-            Fixture::start_with(|config| config.initial_metadata_version = metadata_version);
+        let mut fixture = Fixture::start();
         create(&fixture.client(), TOPIC, 1, &[]).await;
         let producer = fixture.client().producer().build().await.unwrap();
         publish(&producer, TOPIC, 0, &numbered("v", RECORDS)).await;
@@ -265,10 +260,6 @@ async fn metadata_from_before_a_move_finds_the_replica() {
 
 #[tokio::test]
 async fn refusals_name_the_cause() {
-    let disks = TwoDisks::start_at(Some(7)).await;
-    let refusal = disks.order("second").await.unwrap_err();
-    assert!(refusal.contains("metadata version 8"), "{refusal}");
-
     let disks = TwoDisks::start().await;
     let refusal = disks.order("third").await.unwrap_err();
     assert!(refusal.contains(&disks.path("second")), "{refusal}");

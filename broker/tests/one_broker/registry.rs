@@ -213,20 +213,6 @@ async fn mirror_is_read_only_until_its_promotion() {
 }
 
 #[tokio::test]
-async fn registry_waits_for_metadata_version_5() {
-    let fixture = Fixture::start_with(|config| config.initial_metadata_version = Some(4));
-    let client = fixture.client();
-    let admin = client.admin();
-    assert_error(&get(&admin, "/subjects").await, 42205, "thalweg cluster upgrade");
-    assert_error(&register(&admin, "s", "\"int\"").await, 42205, "metadata version 5");
-    create(&client, TOPIC, 1, &[COMPACT]).await;
-    for is_on in [true, false] {
-        assert_eq!(switch(&admin, is_on).await.unwrap_err().code(), Some(ErrorCode::InvalidConfig));
-    }
-    produce(&client, "key", "value").await.unwrap();
-}
-
-#[tokio::test]
 async fn damage_is_not_skipped() {
     let mut fixture = Fixture::start();
     let admin = fixture.client().admin();

@@ -58,7 +58,7 @@ async fn deleted_topic_comes_back_after_a_restart() {
     let commit = CommitOffset::new(TOPIC, 0, Offset::new(3));
     within(admin.commit_group_offsets("g", [commit])).await.unwrap();
     let settings = within(admin.describe_topic(TOPIC)).await.unwrap().configs;
-    let expiry = within(admin.delete_topic_with(DeleteTopic::new(TOPIC))).await.unwrap().expiry;
+    let expiry = within(admin.delete_topic(DeleteTopic::new(TOPIC))).await.unwrap().expiry;
     drop(admin);
     assert!(fixture.stop());
     fixture.restart_with(|_| {});
@@ -148,7 +148,7 @@ async fn request_purges_at_once() {
     assert_eq!(live.code(), Some(ErrorCode::UnknownTopic), "{live}");
     for (purge, has_expiry) in [(false, true), (true, false)] {
         let trial = DeleteTopic::new(TOPIC).purge(purge).validate_only(true);
-        let expiry = within(admin.delete_topic_with(trial)).await.unwrap().expiry;
+        let expiry = within(admin.delete_topic(trial)).await.unwrap().expiry;
         assert_eq!(expiry.is_some(), has_expiry);
     }
     assert_holds(&fixture, TOPIC, "v").await;
@@ -162,11 +162,11 @@ async fn request_purges_at_once() {
 
 #[tokio::test]
 async fn deletion_is_final_on_request_or_without_a_trash() {
-    for (version, trash_ms, purge) in [(7, None, true), (7, Some("0"), false), (6, None, false)] {
-        let fixture = Fixture::start_with(|config| config.initial_metadata_version = Some(version));
+    for (trash_ms, purge) in [(None, true), (Some("0"), false)] {
+        let fixture = Fixture::start();
         let id = fill(&fixture, "v", trash_ms.map(|ms| ("trash.ms", ms)).as_slice()).await;
         let admin = fixture.client().admin();
-        let deleted = within(admin.delete_topic_with(DeleteTopic::new(TOPIC).purge(purge))).await;
+        let deleted = within(admin.delete_topic(DeleteTopic::new(TOPIC).purge(purge))).await;
         assert_eq!(deleted.unwrap().expiry, None);
         until("the folder is deleted", || !folder(&fixture, id).exists()).await;
         assert!(trash(&admin).await.is_empty());

@@ -190,7 +190,7 @@ expect 0 '' kafka org.apache.kafka.tools.ClientMetricsCommand --bootstrap-server
 
 # Tools that ask followers, and tools for operators. The cluster begins with the metadata version of the earlier release.
 stop_thalweg
-thalweg_options=(--set initial_metadata_version=3)
+thalweg_options=(--set initial_metadata_version=8)
 start_thalweg 3
 address=${thalweg_address%%,*}
 expect 0 'Created topic copies' topics --create --topic copies --replica-assignment 1:2:3
@@ -214,13 +214,12 @@ move() {
 
 expect 0 'Created topic moved' topics --create --topic moved --replica-assignment 1
 expect 0 '' produce moved first second third
-expect 0 'thalweg.version.*SupportedMaxVersion: 9.*FinalizedVersionLevel: 3' features describe
-expect 1 'needs metadata version 4' move 2 --execute
+expect 0 'thalweg.version.*SupportedMaxVersion: 9.*FinalizedVersionLevel: 8' features describe
 expect 0 'thalweg.version can be upgraded to 9' features upgrade --feature thalweg.version=9 --dry-run
 expect 0 'thalweg.version was upgraded to 9' features upgrade --feature thalweg.version=9
 await 'FinalizedVersionLevel: 9' features describe
 await 'transaction.version.*FinalizedVersionLevel: 2' features describe
-expect 1 'never falls' features downgrade --feature thalweg.version=3
+expect 1 'never falls' features downgrade --feature thalweg.version=8
 expect 1 'can change only' features upgrade --release-version 4.0
 expect 0 '' "$thalweg" cluster set balance=off --broker "$address"
 

@@ -51,15 +51,16 @@ impl Cluster {
         Self::start_logging(None, settings, Vec::new(), None)
     }
 
-    /// Starts three brokers with the binary of another release. After an upgrade the balancer has
-    /// its default.
+    /// Starts three brokers with the binary of another release.
     pub fn start_release(program: &Path) -> Self {
-        Self::start_logging(None, &["initial_balance=on"], Vec::new(), Some(program))
+        Self::start_release_with(program, &[])
     }
 
-    /// Like [`Self::start_release`], with the data in these folders.
-    pub fn start_release_on(program: &Path, data: &[PathBuf]) -> Self {
-        Self::start_logging(Some(data), &["initial_balance=on"], Vec::new(), Some(program))
+    /// Like [`Self::start_release`], with settings that only this start of these brokers has.
+    pub fn start_release_with(program: &Path, settings: &[&str]) -> Self {
+        let mut cluster = Self::start_logging(None, settings, Vec::new(), Some(program));
+        cluster.settings.clear();
+        cluster
     }
 
     /// Starts three brokers whose syncs and clocks a [`Shim`] controls, with their data in these
@@ -150,6 +151,14 @@ impl Cluster {
     /// Starts these brokers again at the same time. Their proxies are open from the beginning,
     /// because no voter becomes ready before a majority has reached each other.
     pub fn start_together(&mut self, places: &[usize]) {
+        let _ports = self.launch(places);
+        for place in places {
+            self.broker(*place).wait_until_ready();
+        }
+    }
+
+    /// Like [`Self::start_together`], but does not wait. Keep the ports until the brokers listen.
+    pub fn launch(&mut self, places: &[usize]) -> Vec<ClosedPort> {
         let ports: Vec<ClosedPort> = places.iter().map(|_| ClosedPort::reserve()).collect();
         for (&place, port) in places.iter().zip(&ports) {
             let broker =
@@ -158,26 +167,28 @@ impl Cluster {
             self.network.set(place, Some(backend));
             self.brokers[place] = Some(broker);
         }
-        for place in places {
-            self.broker(*place).wait_until_ready();
-        }
+        ports
     }
 
     /// The command for a broker that listens on `address`, behind its proxy.
     pub fn serve(&self, place: usize, address: &str) -> Command {
+        self.serve_at(place, address, "127.0.0.1:0")
+    }
+
+    /// Like [`Self::serve`], with this address for HTTP.
+    pub fn serve_at(&self, place: usize, address: &str, http: &str) -> Command {
         let listener = format!("listeners={address}?advertised={}", self.network.address(place));
         let mut command = self.programs[place].as_deref().map_or_else(thalweg, program);
         // A planted defect must make tests fail.
         command.envs(std::env::var("DEFECT").map(|defect| ("THALWEG_DEFECT", defect)));
         command.envs(self.shims.get(place).into_iter().flat_map(Shim::variables));
-        command.args(["serve", "--output", "json", "--http", "127.0.0.1:0"]);
+        command.args(["serve", "--output", "json", "--http", http]);
         command.args(["--set", "storage.free_bytes_min=1MiB", "--set", &listener]);
         if self.programs[place].is_none() {
-            // Tests fail the same broker again and again. Another release may not know these
-            // settings.
+            // Tests fail the same broker again and again.
             command.args(["--set", "quarantine_ms=0"]);
-            command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
         }
+        command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
         let config =
             if self.programs[place].is_none() { &self.config } else { &self.release_config };
         command.args(config.iter().flat_map(|file| [Path::new("--config"), file]));

@@ -16,7 +16,6 @@ use crate::controller::MoveAction;
 use crate::metadata::cluster_settings::Balance;
 use crate::metadata::image::Image;
 use crate::metadata::moves::MoveReason;
-use crate::metadata::record::SHARING_SINCE;
 use crate::usage::DiskUsage;
 
 /// An overfull disk, and its listed replicas with their bytes.
@@ -84,9 +83,7 @@ impl OverfullDisk<'_> {
     fn is_left_to_broker(&self, layout: &Layout<'_>) -> bool {
         let smallest = self.replicas.iter().map(|(_, bytes)| *bytes).min();
         let fits = |bytes| layout.capacity.fits(self.broker, bytes, DiskUsage::FILLED_PERCENT);
-        layout.image.metadata_version() >= SHARING_SINCE
-            && smallest.is_some_and(fits)
-            && !layout.roster.is_overdue(self.broker, self.usage.directory)
+        smallest.is_some_and(fits) && !layout.roster.is_overdue(self.broker, self.usage.directory)
     }
 
     /// Moves the largest replicas that fit elsewhere. If the disk `has_rivals`, it moves only about

@@ -24,7 +24,6 @@ use super::{leaders, relief, spreading};
 use crate::controller::{MoveOrder, Rules};
 use crate::metadata::cluster_settings::Balance;
 use crate::metadata::image::Image;
-use crate::metadata::record::OPERATIONS_SINCE;
 use crate::request::ControllerRequest;
 use crate::usage::{BrokerFullness, BrokerUsage};
 
@@ -146,9 +145,6 @@ impl Balancer {
     /// Advances the timers, which also run while the balancer is off. Returns whether the rules
     /// have to run.
     fn observe(&mut self, image: &Image, now: Monotonic) -> bool {
-        if image.metadata_version() < OPERATIONS_SINCE {
-            return false;
-        }
         self.measurements.expire(image, now, self.options.report_age_max);
         self.timers.observe(image, &self.measurements, now);
         let roster = Roster::new(image, &self.measurements, &self.timers, now, self.options.settle);

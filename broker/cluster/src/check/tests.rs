@@ -9,7 +9,7 @@ use thalweg_protocol::{
 use super::*;
 use crate::metadata::image::{Configs, Factor, MIN_INSYNC_REPLICAS};
 use crate::metadata::moves::{Move, MoveReason};
-use crate::metadata::record::{BrokerRegistered, ClusterCreated, QUORUM_SINCE, TopicCreated};
+use crate::metadata::record::{BrokerRegistered, ClusterCreated, METADATA_VERSION, TopicCreated};
 use crate::metadata::voters::{VoterId, Voters};
 
 const NOTHING: [&str; 0] = [];
@@ -38,7 +38,7 @@ impl Cluster {
         let mut image = Image::default();
         let cluster = ClusterId::from_bytes([7; 16]);
         let controller = id(1);
-        let created = ClusterCreated { cluster, metadata_version: QUORUM_SINCE, controller };
+        let created = ClusterCreated { cluster, metadata_version: METADATA_VERSION, controller };
         image.replay(&created.into()).unwrap();
         for broker in 1..=brokers {
             image.replay(&registered(broker).into()).unwrap();
@@ -124,7 +124,7 @@ fn registered(broker: u8) -> BrokerRegistered {
         directories: vec![directory(broker)],
         fenced: false,
         incarnation: broker.into(),
-        metadata_version_max: QUORUM_SINCE,
+        metadata_version_max: METADATA_VERSION,
         marks: Vec::new(),
         offline: Vec::new(),
         troubled: Vec::new(),

@@ -93,11 +93,7 @@ variants! {
     }
 }
 
-impl AccessEdit {
-    pub(crate) const fn is_of_former_password(&self) -> bool {
-        matches!(self, Self::RotateCredentials { .. } | Self::EndFormerPassword { .. })
-    }
-}
+impl AccessEdit {}
 
 /// Plans lists of edits in order. Each list takes effect completely or not at all; its result is
 /// the ACLs that it removes.
@@ -142,7 +138,7 @@ fn check_searches(access: &Access, lists: &[Vec<AccessEdit>]) -> Result<(), Refu
 }
 
 impl Image {
-    /// The image after these edits, in any metadata version and with a fixed salt key. For tests of
+    /// The image after these edits, with a fixed salt key. For tests of
     /// other packages.
     pub fn with_access(&self, edits: &[AccessEdit]) -> Result<Self, Refusal> {
         Ok(AccessDraft::of(self, edits, ACLS_REMOVED_MAX, &mut || 1)?.image)

@@ -387,7 +387,7 @@ fn adopt_topic(
         plan.add(vec![PartitionsAdded { topic: stored.id, partitions }.into()])?;
     }
     let topic = find(plan)?;
-    let configs = settings.to_stored(topic.replicas_min(), plan.image().metadata_version());
+    let configs = settings.to_stored(topic.replicas_min());
     plan.add(replicas::reconfigure(&topic, configs, rules))
 }
 

@@ -131,7 +131,7 @@ pub(super) fn store(
     let longest = topic.partitions.iter().map(|partition| partition.replicas.len()).max();
     settings.keep_defaults(longest.unwrap_or(1));
     let minimum = topic.insync_replicas_min().min(topic.replication_factor());
-    let configs = settings.to_stored(minimum, plan.image().metadata_version());
+    let configs = settings.to_stored(minimum);
     plan.add(replicas::reconfigure(topic, configs, rules))?;
     replicas::raise_minimum(plan, before.id, rules)
 }

@@ -2,13 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use thalweg_config::{GroupSettings, QUEUE_PAUSED};
+use thalweg_config::GroupSettings;
 
 use super::Refusal;
 use crate::metadata::image::Image;
-use crate::metadata::record::{
-    GroupConfigChanged, MetadataRecord, SAFE_DEFAULTS_SINCE, WITNESSES_SINCE,
-};
+use crate::metadata::record::{GroupConfigChanged, MetadataRecord, SAFE_DEFAULTS_SINCE};
 
 /// The most groups with settings. Settings outlive their group, as in Kafka.
 const GROUPS_MAX: usize = 20_000;
@@ -33,15 +31,6 @@ pub(crate) fn change_group_configs(
     let mut seen = BTreeSet::new();
     for (name, text) in asked {
         let value = GroupSettings::check(name, text.as_deref()).map_err(refuse)?;
-        // A leader of an earlier release would go on delivering.
-        if name == QUEUE_PAUSED
-            && image.metadata_version() < WITNESSES_SINCE
-            && value.as_deref() == Some("true")
-        {
-            return Err(refuse(format!(
-                "a pause needs metadata version {WITNESSES_SINCE}; upgrade all brokers, and run `thalweg cluster upgrade`"
-            )));
-        }
         if image.metadata_version() < SAFE_DEFAULTS_SINCE
             && value.is_some()
             && GroupSettings::needs_safe_defaults(name, value.as_deref())

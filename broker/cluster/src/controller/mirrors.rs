@@ -14,20 +14,13 @@ use thalweg_safeguards::defects::{Defect, planted};
 use super::partition_draft::raise_leader_epochs;
 use super::{Refusal, Rules, TopicChange};
 use crate::metadata::image::{Configs, Image, Topic};
-use crate::metadata::record::{MIRRORS_SINCE, MetadataRecord, TopicConfigChanged};
+use crate::metadata::record::{MetadataRecord, TopicConfigChanged};
 
 /// Checks the settings of a new topic.
-pub(super) fn check_new(image: &Image, name: &TopicName, configs: &Configs) -> Result<(), Refusal> {
+pub(super) fn check_new(name: &TopicName, configs: &Configs) -> Result<(), Refusal> {
     let has = |setting: &str| configs.contains_key(setting);
     if !MIRROR_SETTINGS.into_iter().any(has) {
         return Ok(());
-    }
-    let found = image.metadata_version();
-    let needed = MIRRORS_SINCE;
-    if found < needed {
-        let name = name.clone();
-        let setting = "a mirror".to_owned();
-        return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
     }
     if has(MIRROR_SOURCE) && has(MIRROR_FIRST_EPOCH) && !has(MIRROR_END_EPOCH) {
         return Ok(());

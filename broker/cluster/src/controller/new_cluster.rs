@@ -18,7 +18,8 @@ use super::{Refusal, attachment, producer_ids, registration, trash};
 use crate::metadata::cluster_settings::{HELD_DEFAULTS, SettingEdit};
 use crate::metadata::image::{Image, MIN_INSYNC_REPLICAS, Replica, Topic};
 use crate::metadata::record::{
-    BrokerRegistered, ClusterCreated, MetadataRecord, SettingsChanged, TopicConfigChanged,
+    BrokerRegistered, ClusterCreated, MetadataRecord, OPERATIONS_SINCE, SettingsChanged,
+    TopicConfigChanged,
 };
 
 /// The records that lead from the empty image to cluster `cluster`, with `broker` as its only
@@ -42,7 +43,10 @@ pub fn plan_new_cluster(
     let needs_others = image.topics().filter(|topic| topic.insync_replicas_min() > 1);
     plan.add(needs_others.map(lower_minimum).collect())?;
     plan.add(vec![producer_ids::skip_lost(image)])?;
-    plan.add(registration::set_access_choice(image, true))?;
+    // The copy is not migrated before its first start, so its version may lack settings.
+    if image.metadata_version() >= OPERATIONS_SINCE {
+        plan.add(registration::set_access_choice(image, true))?;
+    }
     let keep = |record: MetadataRecord| match record {
         MetadataRecord::ClusterCreated(created) => {
             Some(ClusterCreated { cluster, controller: broker, ..created }.into())

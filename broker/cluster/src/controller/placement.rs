@@ -13,7 +13,6 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, DirectoryId, PartitionIndex};
 
 use crate::metadata::image::{Broker, Counted, Image, Partition, Replica, Topic};
-use crate::metadata::record::QUORUM_SINCE;
 use crate::usage::BrokerFullness;
 
 /// The load of each broker, updated with each placed partition.
@@ -290,9 +289,7 @@ impl Load {
 
 /// Whether the cluster has several voters, or gets them as soon as its brokers are live.
 fn expects_quorum(image: &Image) -> bool {
-    image.brokers().len() >= 3
-        && image.chosen_voters().len() != 1
-        && image.metadata_version() >= QUORUM_SINCE
+    image.brokers().len() >= 3 && image.chosen_voters().len() != 1
 }
 
 /// A replica whose folder does not exist yet.

@@ -110,11 +110,6 @@ pub enum Refusal {
         /// The setting, its value, and the valid values.
         reason: TopicConfigError,
     },
-    /// A broker of an earlier release could not follow the setting.
-    #[error(
-        "topic {name}: {setting} needs metadata version {needed}, but the cluster has version {found}: once all brokers run this release, raise it with `thalweg cluster upgrade`; no broker can be downgraded after that"
-    )]
-    ConfigNotUpgraded { name: TopicName, setting: String, found: u16, needed: u16 },
     #[error("topic {name} is no mirror, so it needs no promotion")]
     NotMirror { name: TopicName },
     /// The broker belongs to another cluster.
@@ -164,7 +159,7 @@ pub enum Refusal {
     RemovedBroker { broker: BrokerId },
     /// A broker does not support the records that the request needs.
     #[error(
-        "broker {broker} runs release {release}, which does not support this: upgrade it first"
+        "broker {broker} runs release {release}, which does not support this: upgrade it first, or if it never comes back, run `thalweg cluster remove {broker}`"
     )]
     OldBroker { broker: BrokerId, release: String },
     /// The request needs records or calls of a higher metadata version.
@@ -386,10 +381,9 @@ impl Refusal {
             Self::Rule { .. } => ErrorCode::PolicyViolation,
             Self::NotMirror { .. } => ErrorCode::NotMirror,
             Self::Placement { .. } => ErrorCode::InvalidPlacement,
-            Self::Config { .. }
-            | Self::ConfigNotUpgraded { .. }
-            | Self::ClusterSetting { .. }
-            | Self::GroupConfig { .. } => ErrorCode::InvalidConfig,
+            Self::Config { .. } | Self::ClusterSetting { .. } | Self::GroupConfig { .. } => {
+                ErrorCode::InvalidConfig
+            }
             Self::Internal { .. }
             | Self::ForeignCluster { .. }
             | Self::TemporaryCluster

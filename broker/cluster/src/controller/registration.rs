@@ -14,8 +14,8 @@ use crate::metadata::cluster_settings::{Balance, SettingEdit};
 use crate::metadata::field::fields;
 use crate::metadata::image::{Broker, Endpoint, Image, Topic};
 use crate::metadata::record::{
-    BrokerRegistered, ClusterCreated, DEFAULTS_SINCE, LeaderEpochsRaised, MetadataRecord,
-    OPERATIONS_SINCE, SettingsChanged,
+    BrokerRegistered, ClusterCreated, LeaderEpochsRaised, METADATA_VERSION_MIN, MetadataRecord,
+    SettingsChanged,
 };
 
 /// The number of the first broker if none was configured.
@@ -74,7 +74,8 @@ pub(crate) struct PlannedRegistration {
     pub(crate) epoch: BrokerEpoch,
 }
 
-/// Registers a broker's start, and creates the cluster if there is none.
+/// Registers a broker's start, and creates the cluster if there is none. Migrates older metadata
+/// first.
 ///
 /// In a cluster with other brokers, the broker is fenced until it has opened its logs, and leads
 /// nothing, because its replicas may have lost records. A single broker leads again immediately:
@@ -99,18 +100,18 @@ pub(crate) fn register(
     }
     let mut plan = ControllerPlan::on(image);
     if image.is_empty() {
-        let metadata_version = asked.metadata_version_max.min(rules.metadata_version_first).max(1);
+        let metadata_version = asked.metadata_version_max.min(rules.metadata_version_first);
         let created =
             ClusterCreated { cluster: asked.cluster, metadata_version, controller: broker };
         plan.add(vec![created.into()])?;
         plan.add(producer_ids::begin_with(rules.producer_id_first).into_iter().collect())?;
-        if metadata_version >= OPERATIONS_SINCE && rules.balance_first != Balance::On {
+        if rules.balance_first != Balance::On {
             plan.add(vec![
                 SettingsChanged { edits: vec![SettingEdit::balance(rules.balance_first)] }.into(),
             ])?;
         }
     } else {
-        plan.add(versions::raise_to_quorum(image, broker, asked.metadata_version_max, rules))?;
+        plan.add(versions::migrate(image, broker, rules)?)?;
     }
     // The need begins only with the cluster, so that older clusters start as before.
     if image.is_empty() || !rules.needs_access_choice {
@@ -143,8 +144,7 @@ pub(crate) fn register(
 /// Stores whether the cluster needs a choice of open access. Releases up to 0.6.0 keep that setting
 /// without reading it.
 pub(super) fn set_access_choice(image: &Image, is_needed: bool) -> Vec<MetadataRecord> {
-    let is_change = image.metadata_version() >= DEFAULTS_SINCE
-        && image.settings().needs_access_choice() != is_needed;
+    let is_change = image.settings().needs_access_choice() != is_needed;
     let edits = vec![SettingEdit::access_choice(is_needed)];
     Vec::from_iter(is_change.then(|| SettingsChanged { edits }.into()))
 }
@@ -217,7 +217,7 @@ fn check(image: &Image, broker: BrokerId, asked: &Registration) -> Result<(), Re
         return Err(Refusal::RemovedBroker { broker: removed.id });
     }
     let found = asked.metadata_version_max;
-    let needed = image.metadata_version();
+    let needed = image.metadata_version().max(METADATA_VERSION_MIN);
     if found < needed {
         return Err(Refusal::OldRelease { broker, release: asked.release.clone(), found, needed });
     }

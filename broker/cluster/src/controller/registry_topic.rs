@@ -11,7 +11,6 @@ use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use super::{Refusal, Rules};
 use crate::metadata::image::{Configs, Image, Topic, is_switched_on};
-use crate::metadata::record::REGISTRY_SINCE;
 
 /// Checks a topic as it is after its creation or a change.
 pub(super) fn check(
@@ -20,13 +19,6 @@ pub(super) fn check(
     partitions: usize,
     configs: &Configs,
 ) -> Result<(), Refusal> {
-    let found = image.metadata_version();
-    let needed = REGISTRY_SINCE;
-    if let Some(value) = configs.get(SCHEMA_REGISTRY).filter(|_| found < needed) {
-        let name = name.clone();
-        let setting = format!("{SCHEMA_REGISTRY}={value}");
-        return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
-    }
     // Without the defaults, which could change later.
     let config = TopicConfig::resolve(&TopicOverrides::new(), configs);
     // A request that replaces all settings must not drop the policy together with its protection.

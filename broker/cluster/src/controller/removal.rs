@@ -9,12 +9,11 @@ use thalweg_protocol::{BrokerId, TopicPartition};
 use super::partition_draft::PartitionDraft;
 use super::placement::Placement;
 use super::plan::ControllerPlan;
-use super::versions::require_version;
 use super::{Refusal, Rules, drain, election, omissions, replicas};
 use crate::metadata::field::fields;
 use crate::metadata::image::{Image, Partition, RemovedBroker, Replica};
 use crate::metadata::moves::Move;
-use crate::metadata::record::{BrokerRemoved, MetadataRecord, QUORUM_SINCE, VotersChosen};
+use crate::metadata::record::{BrokerRemoved, MetadataRecord, VotersChosen};
 
 fields! {
     /// The effect of a request to remove a broker.
@@ -65,8 +64,6 @@ pub(crate) fn remove_broker(
         return Ok((Vec::new(), BrokerRemoval { last_copies, ..BrokerRemoval::default() }));
     }
     let mut plan = ControllerPlan::on(image);
-    // Older metadata versions have no record for a removal.
-    require_version(&mut plan, QUORUM_SINCE, broker)?;
     if image.chosen_voters().contains(&broker) {
         // Withdraws the operator's choice of voters: with an empty list, the controller chooses.
         plan.add(vec![VotersChosen { brokers: Vec::new() }.into()])?;

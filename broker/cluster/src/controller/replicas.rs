@@ -15,7 +15,7 @@ use super::plan::ControllerPlan;
 use super::topic_settings::TopicSettings;
 use super::{Each, OFFSETS_TOPIC, Refusal, Rules, configs, election};
 use crate::metadata::image::{Configs, Factor, Image, Partition, PartitionEpoch, Replica, Topic};
-use crate::metadata::record::{FactorChanged, MetadataRecord, OPERATIONS_SINCE};
+use crate::metadata::record::{FactorChanged, MetadataRecord};
 
 /// Refuses to remove replicas of a partition without a leader: the ones to remove may have records
 /// that the others lack.
@@ -98,7 +98,7 @@ pub(super) fn grow_internal_topics(
     // `raise_minimum` follows, once the new replicas are in sync.
     let mut settings = TopicSettings::of(&topic, &rules.topic_defaults);
     settings.keep_defaults(factor);
-    let configs = settings.to_stored(topic.insync_replicas_min(), plan.image().metadata_version());
+    let configs = settings.to_stored(topic.insync_replicas_min());
     plan.add(configs::record(&topic, &configs).into_iter().collect())
 }
 
@@ -138,7 +138,7 @@ pub(super) fn raise_minimum(
     if in_force >= minimum {
         return Ok(());
     }
-    let configs = settings.to_stored(minimum, plan.image().metadata_version());
+    let configs = settings.to_stored(minimum);
     plan.add(configs::record(topic, &configs).into_iter().collect())
 }
 
@@ -149,16 +149,11 @@ pub(super) fn limit_minimums(
     before: &Image,
     rules: &Rules,
 ) -> Result<(), Refusal> {
-    let version = plan.image().metadata_version();
-    // An earlier version cannot store the value that applies again with more replicas.
-    if version < OPERATIONS_SINCE {
-        return Ok(());
-    }
     let mut records = Vec::new();
     for topic in plan.image().topics() {
         let factor = topic.partitions.iter().map(|it| it.target().count()).max().unwrap_or(1);
         if let Some(old) = before.topic(topic.id).filter(|_| topic.insync_replicas_min() > factor) {
-            let configs = TopicSettings::of(old, &rules.topic_defaults).to_stored(factor, version);
+            let configs = TopicSettings::of(old, &rules.topic_defaults).to_stored(factor);
             records.extend(reconfigure(topic, configs, rules));
         }
     }

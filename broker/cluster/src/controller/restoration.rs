@@ -83,7 +83,7 @@ impl RestoredTopic {
         settings.sources.own = TopicOverrides::stored(own);
         settings.sources.kept = kept;
         settings.keep_defaults(usize::from(self.factor.replicas));
-        settings.to_stored(1, METADATA_VERSION)
+        settings.to_stored(1)
     }
 
     fn is_internal(&self) -> bool {

@@ -33,9 +33,6 @@ pub struct Rules {
     pub partitions_per_topic_max: i32,
     /// The maximum number of partitions of all topics together.
     pub partitions_max: usize,
-    /// The maximum size of a request to a broker, in bytes. Up to metadata version 3,
-    /// `max.message.bytes` must fit.
-    pub frame_bytes_max: u64,
     /// Defaults for topic settings.
     pub topic_defaults: TopicOverrides,
     /// Whether the broker has a `tiering.url`, without which it could write no catalog.
@@ -50,8 +47,8 @@ pub struct Rules {
     pub producer_id_first: ProducerId,
     /// The metadata version if the cluster is new.
     pub metadata_version_first: u16,
-    /// The mode of the balancer if the cluster is new. An upgraded cluster gets at most
-    /// [`Balance::Heal`].
+    /// The mode of the balancer if the cluster is new. Metadata from before the balancer gets at
+    /// most [`Balance::Heal`].
     pub balance_first: Balance,
     /// How full the brokers are, as the balancer has last measured. The metadata has no sizes.
     pub fullness: BTreeMap<BrokerId, BrokerFullness>,
@@ -72,7 +69,6 @@ impl Rules {
             topics_max: usize::try_from(limits.topics_max).unwrap_or(usize::MAX),
             partitions_per_topic_max: PARTITIONS_PER_TOPIC_MAX,
             partitions_max: usize::try_from(limits.partitions_max).unwrap_or(usize::MAX),
-            frame_bytes_max: limits.frame_bytes_max.bytes(),
             topic_defaults: config.topic_defaults.clone(),
             has_store: config.tiering.url.is_some(),
             has_other_registry: config.schema_registry.url.is_some(),

@@ -9,6 +9,7 @@ mod drain;
 mod elections;
 mod factor;
 mod isr;
+mod migration;
 mod mirrors;
 mod moves;
 mod new_cluster;

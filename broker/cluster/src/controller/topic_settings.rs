@@ -13,15 +13,14 @@
 //!                                       setting was reset
 //! ```
 //!
-//! Before [`OPERATIONS_SINCE`] there is no second entry, and values are stored in normal form. A
-//! value then counts as set if it differs from the default.
+//! Settings that were stored before metadata version 4 have no second entry, and are in normal
+//! form. A value then counts as set if it differs from the default.
 
 use thalweg_config::{AppliedDefaults, TopicConfig, TopicOverrides, TopicSources};
 
 use super::Rules;
 use crate::metadata::catalog::Catalog;
 use crate::metadata::image::{Configs, Image, MIN_INSYNC_REPLICAS, Topic};
-use crate::metadata::record::OPERATIONS_SINCE;
 
 pub(super) const DURABILITY: &str = "durability";
 pub(super) const FLUSH_MESSAGES: &str = "flush.messages";
@@ -150,13 +149,10 @@ impl TopicSettings {
         }
     }
 
-    /// The entries for metadata of this `version`. The `min.insync.replicas` in force is at most
-    /// `minimum_max`.
-    pub(super) fn to_stored(&self, minimum_max: usize, version: u16) -> Configs {
+    /// The entries for the metadata. The `min.insync.replicas` in force is at most `minimum_max`.
+    pub(super) fn to_stored(&self, minimum_max: usize) -> Configs {
         let TopicSources { kept, own, .. } = &self.sources;
-        let has_origins = version >= OPERATIONS_SINCE;
-        let mut stored =
-            if has_origins { Configs::clone(own) } else { Configs::clone(&own.normalized()) };
+        let mut stored = Configs::clone(own);
         for (name, in_force) in [
             (MIN_INSYNC_REPLICAS, self.minimum().min(minimum_max).to_string()),
             (DURABILITY, self.sources.resolve().durability.to_string()),
@@ -165,15 +161,13 @@ impl TopicSettings {
             let origin = set.or_else(|| kept.get(name).map(|value| (DEFAULT, value)));
             let Some((suffix, value)) = origin else { continue };
             stored.insert(name.to_owned(), in_force);
-            if has_origins {
-                stored.insert(format!("{name}{suffix}"), value.clone());
-            }
+            stored.insert(format!("{name}{suffix}"), value.clone());
         }
         stored
     }
 }
 
-/// Whether the topic has a `durability=replicated` from before [`OPERATIONS_SINCE`], which may have
+/// Whether the topic has a `durability=replicated` from before metadata version 4, which may have
 /// been set as `flush.messages`.
 pub(super) fn is_replicated_without_origin(topic: &Topic) -> bool {
     let has = |suffix: &str| topic.configs.contains_key(&format!("{DURABILITY}{suffix}"));

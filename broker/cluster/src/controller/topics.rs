@@ -55,8 +55,8 @@ pub(crate) fn create(
         manual_placement::place(image, &name, &placement, 0, &lists, None)?
     };
     let replicas = partitions.first().map_or(1, |partition| partition.replicas.len());
-    let configs = configs::of_new_topic(image, &name, replicas, asked, rules)?;
-    mirrors::check_new(image, &name, &configs)?;
+    let configs = configs::of_new_topic(&name, replicas, asked, rules)?;
+    mirrors::check_new(&name, &configs)?;
     protection::check_complete(&name, &configs, rules)?;
     let first_leader_epoch = image.leader_epoch_min(&name, id);
     let partitions = with_initial_epoch(partitions, first_leader_epoch, &configs);

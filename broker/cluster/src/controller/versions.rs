@@ -1,12 +1,11 @@
-//! Raises the metadata version, and refuses requests that need a higher version than the cluster
-//! has.
+//! Raises the metadata version, and converts what earlier versions have stored.
 //!
-//! The version never falls, and a broker that does not support it is refused. Up to
-//! [`QUORUM_SINCE`] it rises as soon as all brokers support that, as in earlier releases. A higher
-//! version needs a request, from an operator or from the [`UpgradeTimer`], so that the brokers can
-//! be downgraded for a while.
+//! The version never falls, and a broker that does not support it is refused. It rises to
+//! [`METADATA_VERSION_MIN`] with the first registration; `migration.rs` decides when a broker sends
+//! that. A higher version needs a request, from an operator or from the [`UpgradeTimer`], so that
+//! the brokers can be downgraded for a while.
 //!
-//! # The path of an upgrade
+//! # The path of an upgrade from the previous release
 //!
 //! 1. Each broker registers with the highest metadata version of its release. While the cluster's
 //!    version is lower, `plan.rs` refuses later kinds of records, and senders check the version
@@ -17,7 +16,6 @@
 //! 3. From then on `registration.rs` refuses brokers of earlier releases, which cannot read the
 //!    metadata either.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_config::{Defaults, TRASH_MS};
@@ -28,75 +26,33 @@ use super::plan::ControllerPlan;
 use super::topic_settings::TopicSettings;
 use super::{Refusal, Rules, configs, replicas};
 use crate::metadata::cluster_settings::{Balance, SettingEdit};
-use crate::metadata::image::{Broker, Factor, Image};
+use crate::metadata::image::{Factor, Image};
 use crate::metadata::record::{
-    ControllerChanged, MAINTENANCE_SINCE, METADATA_VERSION, MetadataRecord, MetadataVersionRaised,
-    OPERATIONS_SINCE, QUORUM_SINCE, SHARING_SINCE, SettingsChanged,
+    ControllerChanged, METADATA_VERSION, METADATA_VERSION_MIN, MetadataRecord,
+    MetadataVersionRaised, OPERATIONS_SINCE, SEVERAL_BROKERS_SINCE, SHARING_SINCE, SettingsChanged,
+    TRASH_SINCE,
 };
 
-/// Raises the version, at most to [`QUORUM_SINCE`], when `broker` registers with support for
-/// versions up to `supported`. Version 1 stored neither a controller nor `min.insync.replicas`.
-pub(super) fn raise_to_quorum(
+/// Raises older metadata to [`METADATA_VERSION_MIN`], when `broker` registers. Does not wait for
+/// the other brokers, because one of them may never return.
+pub(super) fn migrate(
     image: &Image,
     broker: BrokerId,
-    supported: u16,
-    rules: &Rules,
-) -> Vec<MetadataRecord> {
-    let others = image.brokers().filter(|other| other.id != broker);
-    let version =
-        others.map(|other| other.metadata_version_max).fold(supported, u16::min).min(QUORUM_SINCE);
-    if version <= image.metadata_version() {
-        return Vec::new();
-    }
-    let mut records = vec![MetadataVersionRaised { version }.into()];
-    if image.metadata_version() == 1 {
-        records.push(ControllerChanged { controller: broker }.into());
-        records.extend(image.topics().filter_map(|topic| {
-            let settings = TopicSettings::of(topic, &rules.topic_defaults);
-            configs::record(topic, &settings.to_stored(topic.replication_factor(), version))
-        }));
-    }
-    records
-}
-
-/// Refuses a request that needs a higher version than the cluster has. Up to [`QUORUM_SINCE`] the
-/// version is raised instead, if all brokers but `leaving` support it.
-pub(super) fn require_version(
-    plan: &mut ControllerPlan,
-    needed: u16,
-    leaving: BrokerId,
-) -> Result<(), Refusal> {
-    let image = plan.image();
-    let found = image.metadata_version();
-    if found >= needed {
-        return Ok(());
-    }
-    check_support(image, needed, leaving)?;
-    if needed > QUORUM_SINCE {
-        return Err(Refusal::NotUpgraded { found, needed });
-    }
-    plan.add(vec![MetadataVersionRaised { version: needed }.into()])
-}
-
-/// Raises the version to `version`, unless the cluster has it already.
-pub(crate) fn upgrade(
-    image: &Image,
-    version: u16,
     rules: &Rules,
 ) -> Result<Vec<MetadataRecord>, Refusal> {
-    if image.metadata_version() >= version {
-        return Ok(Vec::new());
-    }
-    check_upgrade(image, version)?;
+    let Some(found) = image.unmigrated_version() else { return Ok(Vec::new()) };
     let mut plan = ControllerPlan::on(image);
-    plan.add(vec![MetadataVersionRaised { version }.into()])?;
-    if image.metadata_version() < OPERATIONS_SINCE && version >= OPERATIONS_SINCE {
+    plan.add(vec![MetadataVersionRaised { version: METADATA_VERSION_MIN }.into()])?;
+    if found < SEVERAL_BROKERS_SINCE {
+        plan.add(complete_first_version(image, broker, rules))?;
+    }
+    if found < OPERATIONS_SINCE {
         plan.add(keep_placement(image, rules))?;
     }
-    if image.metadata_version() < MAINTENANCE_SINCE && version >= MAINTENANCE_SINCE {
+    if found < TRASH_SINCE {
         plan.add(Vec::from_iter(keep_deletions_final(rules)))?;
     }
-    if image.metadata_version() < SHARING_SINCE && version >= SHARING_SINCE {
+    if found < SHARING_SINCE {
         // An existing cluster may run well with disks at which a new cluster stops topics.
         plan.add(vec![SettingsChanged { edits: vec![SettingEdit::share_disks(false)] }.into()])?;
     }
@@ -104,8 +60,31 @@ pub(crate) fn upgrade(
     Ok(plan.into_records())
 }
 
-/// Earlier versions did not record which factors and placements an operator had chosen, so an
-/// upgrade keeps all of them.
+/// Raises the version to `version`, unless the cluster has it already.
+pub(crate) fn upgrade(image: &Image, version: u16) -> Result<Vec<MetadataRecord>, Refusal> {
+    let found = image.metadata_version();
+    if found >= version {
+        return Ok(Vec::new());
+    }
+    if found < METADATA_VERSION_MIN {
+        // Otherwise the conversions of `migrate` would be skipped.
+        return Err(Refusal::NotUpgraded { found, needed: METADATA_VERSION_MIN });
+    }
+    check_upgrade(image, version)?;
+    Ok(vec![MetadataVersionRaised { version }.into()])
+}
+
+/// Version 1 stored neither a controller nor `min.insync.replicas`.
+fn complete_first_version(image: &Image, broker: BrokerId, rules: &Rules) -> Vec<MetadataRecord> {
+    let minimums = image.topics().filter_map(|topic| {
+        let settings = TopicSettings::of(topic, &rules.topic_defaults);
+        configs::record(topic, &settings.to_stored(topic.replication_factor()))
+    });
+    minimums.chain([ControllerChanged { controller: broker }.into()]).collect()
+}
+
+/// Earlier versions did not record which factors and placements an operator had chosen, so the
+/// migration keeps all of them.
 fn keep_placement(image: &Image, rules: &Rules) -> Vec<MetadataRecord> {
     let factors = image.topics().filter_map(|topic| {
         replicas::factor_record(topic, Factor::new(topic.replication_factor(), false))
@@ -125,21 +104,12 @@ fn keep_deletions_final(rules: &Rules) -> Option<MetadataRecord> {
 
 /// Checks that all brokers run and support `version`. A broker that does not run may be in the
 /// middle of a downgrade.
-///
-/// The sender of the request checks this, too, because a controller of an earlier release cannot
-/// decode the request.
 pub fn check_upgrade(image: &Image, version: u16) -> Result<(), Refusal> {
-    check_support(image, version, BrokerId::NONE)?;
+    if let Some(old) = image.brokers().find(|one| one.metadata_version_max < version) {
+        return Err(Refusal::OldBroker { broker: old.id, release: old.release.clone() });
+    }
     match image.brokers().find(|one| one.fenced || one.stopping) {
         Some(away) => Err(Refusal::UpgradeWithout { broker: away.id }),
-        None => Ok(()),
-    }
-}
-
-fn check_support(image: &Image, version: u16, leaving: BrokerId) -> Result<(), Refusal> {
-    let is_old = |one: &&Arc<Broker>| one.id != leaving && one.metadata_version_max < version;
-    match image.brokers().find(is_old) {
-        Some(old) => Err(Refusal::OldBroker { broker: old.id, release: old.release.clone() }),
         None => Ok(()),
     }
 }

@@ -26,10 +26,8 @@ use thalweg_protocol::{BrokerEpoch, BrokerId};
 use thalweg_runtime::Monotonic;
 
 use super::Refusal;
-use super::plan::ControllerPlan;
-use super::versions::require_version;
 use crate::metadata::image::{Broker, Image};
-use crate::metadata::record::{MetadataRecord, QUORUM_SINCE, VotersChosen};
+use crate::metadata::record::{MetadataRecord, VotersChosen};
 
 /// The time after which a fenced voter is replaced. A restart or an upgrade is shorter. Until then,
 /// a cluster with three voters does not survive another failure.
@@ -70,9 +68,6 @@ impl VoterSelection {
     /// [done](Self::done), also after an interrupted change.
     pub fn choose(&mut self, image: &Image, now: Monotonic) -> Option<Vec<BrokerId>> {
         self.observe(image, now);
-        if image.metadata_version() < QUORUM_SINCE {
-            return None;
-        }
         let current = current_voters(image);
         let wanted = match image.chosen_voters() {
             [] => self.best(image, &current, now),
@@ -197,10 +192,7 @@ pub(crate) fn choose_voters(
         return Ok(Vec::new());
     }
     check_choice(image, &brokers, accept_single)?;
-    let mut plan = ControllerPlan::on(image);
-    require_version(&mut plan, QUORUM_SINCE, BrokerId::NONE)?;
-    plan.add(vec![VotersChosen { brokers }.into()])?;
-    Ok(plan.into_records())
+    Ok(vec![VotersChosen { brokers }.into()])
 }
 
 fn check_choice(image: &Image, brokers: &[BrokerId], accept_single: bool) -> Result<(), Refusal> {

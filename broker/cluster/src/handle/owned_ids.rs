@@ -11,7 +11,6 @@ use tokio::time::Instant;
 
 use super::MetadataHandle;
 use crate::controller::ProducerIdBlock;
-use crate::metadata::record::OWNERS_SINCE;
 use crate::metadata_error::MetadataError;
 use crate::request::GrantProducerIds;
 
@@ -60,8 +59,7 @@ impl MetadataHandle {
         timeout: Duration,
     ) -> BoxFuture<'a, Result<ProducerId, MetadataError>> {
         Box::pin(async move {
-            let Some(user) = user.filter(|_| self.image().metadata_version() >= OWNERS_SINCE)
-            else {
+            let Some(user) = user else {
                 return self.producer_id(timeout).await;
             };
             let wait = GRANT_WAIT_MAX.min(timeout / 2);

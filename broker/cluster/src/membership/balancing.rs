@@ -14,7 +14,6 @@ use crate::balancer::{BalanceReport, Balancer, BalancerOptions};
 use crate::controller::Rules;
 use crate::metadata::entry_id::MetadataIndex;
 use crate::metadata::image::Image;
-use crate::metadata::record::OPERATIONS_SINCE;
 use crate::request::ControllerRequest;
 
 /// The longest time between two rounds.
@@ -39,9 +38,7 @@ pub fn balance_cluster<'a>(
     Box::pin(async move {
         let run = async {
             let mut newest = service.metadata().subscribe();
-            let has_work = |image: &Arc<Image>| {
-                service.controls(image) && image.metadata_version() >= OPERATIONS_SINCE
-            };
+            let has_work = |image: &Arc<Image>| service.controls(image);
             // The metadata outlives this task, unless the broker shuts down.
             while newest.wait_for(has_work).await.is_ok() {
                 let balancer = Balancer::new(rules.clone(), BalancerOptions::default());

@@ -23,7 +23,6 @@ use super::service::ControllerService;
 use crate::check::{CheckResult, Contact, Shows, check, is_well};
 use crate::metadata::entry_id::MetadataIndex;
 use crate::metadata::image::{Broker, Image};
-use crate::metadata::record::WITNESSES_SINCE;
 use crate::metadata::voters::VoterId;
 use crate::own_problem::OwnProblem;
 use crate::peers::{ClusterCall, ClusterReply, Probed};
@@ -163,15 +162,13 @@ impl ClusterChecker {
         Some((broker.id, self.ask_problems(broker, SICK_ANSWER_MAX).await?))
     }
 
-    /// `None` if the broker does not answer. A broker whose release lacks the call is not asked.
+    /// `None` if the broker does not answer.
     async fn ask_problems(&self, broker: &Broker, timeout: Duration) -> Option<Vec<OwnProblem>> {
         let reply = if broker.id == self.service.broker() {
             self.service.describe_problems().await
-        } else if broker.metadata_version_max >= WITNESSES_SINCE {
+        } else {
             let call = ClusterCall::DescribeProblems;
             self.service.calls().call_broker(broker.id, call, timeout).await.ok()?
-        } else {
-            return Some(Vec::new());
         };
         if let ClusterReply::Problems(problems) = reply { Some(problems) } else { None }
     }

@@ -13,7 +13,6 @@ use thalweg_runtime::{PeerTime, PeerTimes};
 
 use super::service::ControllerService;
 use crate::metadata::image::Broker;
-use crate::metadata::record::{OPERATIONS_SINCE, WITNESSES_SINCE};
 use crate::peers::{ClusterCall, ClusterReply, Probed};
 use crate::probe_turns::ProbeTurns;
 
@@ -69,12 +68,10 @@ pub fn find_unreachable<'a>(
 }
 
 /// Reads the wall clocks of the unfenced brokers and voters that `is_asked` selects, until the
-/// answers are `enough`. A broker of 0.3.0 tells its time only as the controller, in the answer to
-/// a report of the usage: that answer is `reported`.
+/// answers are `enough`.
 pub async fn read_clocks(
     service: &ControllerService,
     is_asked: impl Fn(BrokerId) -> bool,
-    reported: Option<(BrokerId, PeerTime)>,
     enough: impl Fn(&PeerTimes) -> bool,
 ) -> PeerTimes {
     let image = service.image();
@@ -83,18 +80,11 @@ pub async fn read_clocks(
     for broker in
         image.brokers().filter(|broker| broker.id != service.broker() && is_asked(broker.id))
     {
-        if broker.metadata_version_max >= WITNESSES_SINCE {
-            times.is_alone = false;
-            // An unfenced broker counts as silent until its answer arrives.
-            times.silent += usize::from(!broker.fenced);
-            if !broker.fenced || image.voters().of(broker.id).is_some() {
-                calls.push(read_clock(service, broker));
-            }
-        } else if broker.id == image.controller() && image.metadata_version() >= OPERATIONS_SINCE {
-            let time = reported.filter(|(id, _)| *id == broker.id).map(|(_, time)| time);
-            times.is_alone = false;
-            times.silent += usize::from(time.is_none());
-            times.answers.extend(time);
+        times.is_alone = false;
+        // An unfenced broker counts as silent until its answer arrives.
+        times.silent += usize::from(!broker.fenced);
+        if !broker.fenced || image.voters().of(broker.id).is_some() {
+            calls.push(read_clock(service, broker));
         }
     }
     while let Some(answer) = calls.next().await {

@@ -16,6 +16,7 @@ use crate::log::metadata_log::{MetadataLog, MetadataLogError, MetadataPosition};
 use crate::log::observer::{Observer, ObserverStep};
 use crate::metadata::entry_id::{EntryId, MetadataIndex};
 use crate::metadata::image::Image;
+use crate::migration::MigrationError;
 use crate::peers::{ClusterReply, ControllerCallFailure, ControllerLink};
 use crate::registering::{Registering, RegisteringStep};
 
@@ -86,8 +87,9 @@ pub fn join_cluster<'a>(
                 found: image.cluster(),
             });
         }
+        wait_for_migration(log, options, &mut attempts).await?;
         let incarnation = registration.incarnation;
-        let registering = Registering::new(registration, &image);
+        let registering = Registering::new(registration, &log.image());
         let (broker, epoch) = register(registering, options, &mut attempts).await?;
         let includes = |log: &dyn MetadataLog, _| {
             log.image().broker(broker).is_some_and(|known| known.incarnation == incarnation)
@@ -135,6 +137,26 @@ pub fn register_voter<'a>(
         drop(metadata.subscribe().wait_for(is_registered).await);
         Ok((broker, epoch))
     })
+}
+
+/// Copies the controller's log until it is migrated. A controller of this release migrates it when
+/// it registers its own start, but a controller of an earlier release would let this broker serve.
+async fn wait_for_migration(
+    log: &mut dyn MetadataLog,
+    options: &JoinOptions<'_>,
+    attempts: &mut Attempts<'_>,
+) -> Result<(), JoinError> {
+    let outage = Outage::default();
+    while let Some(found) = log.image().unmigrated_version() {
+        let reason = MigrationError::MixedReleases { found, broker: "the controller".to_owned() };
+        if outage.failed() {
+            tracing::warn!("{reason}");
+        }
+        options.readiness.not_ready("start", reason.to_string());
+        tokio::time::sleep(Registering::PAUSE).await;
+        copy_until(log, options, attempts, |log, last| log.last().index >= last).await?;
+    }
+    Ok(())
 }
 
 /// Copies the controller's log until `is_enough`, which gets the controller's last entry.

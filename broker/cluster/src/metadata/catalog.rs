@@ -19,7 +19,7 @@ use thalweg_storage::Head;
 use super::cluster_settings::{ClusterSettings, SettingEdit};
 use super::entry_id::EntryId;
 use super::image::{Configs, Image, Topic};
-use super::record::{SAFE_DEFAULTS_SINCE, WITNESSES_SINCE};
+use super::record::{PENDING_MARKERS_SINCE, SAFE_DEFAULTS_SINCE};
 use super::tiering::{CatalogName, KnownCatalog, StoreClaim, Tiering};
 use crate::log::stored::{decode_snapshot, encode_snapshot};
 use crate::log::stored_error::StoredError;
@@ -111,6 +111,11 @@ impl Catalog {
     /// The defaults of its cluster for retention. A catalog of 0.3.0 lacks them.
     fn defaults(&self) -> Option<TopicOverrides> {
         Some(self.image.settings().defaults(BrokerId::NONE).topics).filter(|it| !it.is_empty())
+    }
+
+    /// Whether its heads have their pending markers. Otherwise only the objects show them.
+    pub const fn lists_markers(&self) -> bool {
+        self.image.metadata_version >= PENDING_MARKERS_SINCE
     }
 
     /// Whether its cluster had users, ACLs or quotas. No catalog tells before metadata version 9.
@@ -231,8 +236,7 @@ fn catalog_settings(image: &Image) -> ClusterSettings {
 impl Image {
     /// The topic of the built-in schema registry, if the store gets its schemas.
     pub fn stored_registry(&self) -> Option<&Arc<Topic>> {
-        let topic = self.topic_named(SCHEMAS_TOPIC).filter(|topic| topic.is_registry());
-        topic.filter(|_| self.metadata_version >= WITNESSES_SINCE)
+        self.topic_named(SCHEMAS_TOPIC).filter(|topic| topic.is_registry())
     }
 
     /// Whether the catalog that was begun last lists new records whose schemas the store may lack.

@@ -67,7 +67,7 @@ impl SettingEdit {
         Self { broker: BrokerId::NONE, name: NEEDS_ACCESS_CHOICE.to_owned(), value }
     }
 
-    /// Whether the setting needs metadata version 8.
+    /// Whether the setting is `share_disks`, or a rule for topics.
     pub(crate) fn is_of_sharing(&self) -> bool {
         self.name == SHARE_DISKS || TopicRule::is_name(&self.name)
     }
@@ -109,7 +109,7 @@ impl ClusterSettings {
         self.parsed(broker, FOLLOWER_RATE).or_else(|| self.parsed(BrokerId::NONE, FOLLOWER_RATE))
     }
 
-    /// The value of `share_disks`, which applies only from its metadata version on.
+    /// The value of `share_disks`.
     pub(super) fn share_disks(&self) -> bool {
         self.parsed(BrokerId::NONE, SHARE_DISKS).unwrap_or(true)
     }

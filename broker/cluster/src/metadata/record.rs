@@ -34,56 +34,31 @@ use super::trashed::Trashed;
 use super::voters::Voters;
 use crate::access::FormerPassword;
 
-/// The newest version of the metadata's records that this release supports. Version 1 was for
-/// single brokers; the constants below say what each later version adds.
+/// The newest version of the metadata's records that this release supports.
 pub const METADATA_VERSION: u16 = 9;
+
+/// The lowest version with which brokers serve: the newest version of the previous release. Older
+/// metadata is [migrated](crate::migration_step) first. So only the migration and the readers of
+/// stored data may ask for a lower version.
+pub const METADATA_VERSION_MIN: u16 = 8;
 
 /// The first version for several brokers.
 pub(crate) const SEVERAL_BROKERS_SINCE: u16 = 2;
 
 /// The first version in which a quorum can keep the metadata.
-pub const QUORUM_SINCE: u16 = 3;
+pub(crate) const QUORUM_SINCE: u16 = 3;
 
-/// The first version for moves, the handling of sick brokers and damaged replicas, and users, ACLs
-/// and quotas. While the cluster's version is lower, a broker of an earlier release may join or
-/// return, and must be able to read all that is stored or sent.
-pub const OPERATIONS_SINCE: u16 = 4;
+/// The first version with settings of the cluster, the balancer, and the factors of topics.
+pub(crate) const OPERATIONS_SINCE: u16 = 4;
 
-/// The first version in which the cluster has defaults for topics. All other records, calls and
-/// files that release 0.2.0 cannot read wait for this version, too.
-pub const DEFAULTS_SINCE: u16 = 5;
+/// The first version whose catalogs list pending markers.
+pub(crate) const PENDING_MARKERS_SINCE: u16 = 6;
 
-/// The first version in which producer ids belong to users, and in which the creators of groups and
-/// transactional ids are stored.
-pub const OWNERS_SINCE: u16 = 5;
+/// The first version with the trash.
+pub(crate) const TRASH_SINCE: u16 = 7;
 
-/// The first version with queues, and with settings of groups.
-pub const QUEUES_SINCE: u16 = 5;
-
-/// The first version with tiered topics.
-pub const TIERING_SINCE: u16 = 5;
-
-/// The first version with the schema registry.
-pub const REGISTRY_SINCE: u16 = 5;
-
-/// The first version with mirrors, seals and copied commits.
-pub const MIRRORS_SINCE: u16 = 5;
-
-/// The first version in which brokers ask each other before they delete records or call the cluster
-/// healthy. All records, calls and files that release 0.3.0 cannot read wait for this version.
-pub const WITNESSES_SINCE: u16 = 6;
-
-/// The first version with the facts that a cluster needs for its maintenance, such as the age of
-/// copied records. All records, calls and files that release 0.4.0 cannot read wait for this
-/// version.
-pub const MAINTENANCE_SINCE: u16 = 7;
-
-/// The first version for a cluster that many teams share. All records, calls and files that release
-/// 0.5.0 cannot read wait for this version.
-pub const SHARING_SINCE: u16 = 8;
-
-/// The first version in which replicas move between the disks of a broker.
-pub const DISK_MOVES_SINCE: u16 = SHARING_SINCE;
+/// The first version with `share_disks`, and with the former names of topics.
+pub(crate) const SHARING_SINCE: u16 = 8;
 
 /// The first version with the facts that safe defaults need, such as where a group has begun to
 /// read. All records, calls and files that release 0.6.0 cannot read wait for this version.

@@ -5,12 +5,11 @@ use thalweg_protocol::mirror::MIGRATION_TOPIC;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 
 use super::image::{Image, Topic};
-use super::record::SHARING_SINCE;
 
 impl Image {
     /// Whether floods are stopped, and replicas move only to even out bytes.
     pub fn shares_disks(&self) -> bool {
-        self.metadata_version() >= SHARING_SINCE && self.settings().share_disks()
+        self.settings().share_disks()
     }
 
     /// The rules that apply to a topic, by name.

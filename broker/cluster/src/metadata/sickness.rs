@@ -8,7 +8,7 @@ variants! {
     /// Why a broker is in quarantine. The variants are in the order of their harm, the worst first.
     #[derive(Copy, PartialOrd, Ord)]
     pub enum Sickness {
-        /// Its links to the other brokers lose packets. Since metadata version 5.
+        /// Its links to the other brokers lose packets.
         PacketLoss = 4,
         /// It sends heartbeats, but does not answer probes.
         Unreachable = 1,

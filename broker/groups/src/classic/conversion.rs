@@ -56,12 +56,8 @@ pub(super) fn as_guest<'a>(
     member: &'a StoredClassicMember,
     protocol_type: &str,
     chosen: Option<&str>,
-    context: &GroupContext<'_>,
 ) -> Result<(StoredMember, &'a Bytes), &'static str> {
     const NO_CONSUMER: &str = "a classic member is no consumer of valid topics";
-    if !context.has_maintenance {
-        return Err("the cluster's metadata version is below 7");
-    }
     let chosen = chosen.and_then(|name| member.protocol(name)).or(member.protocols.first());
     let chosen = chosen.filter(|_| protocol_type == CONSUMER).ok_or(NO_CONSUMER)?;
     if chosen.name == STREAMS {
@@ -105,7 +101,7 @@ pub(crate) fn plan_guests(
     let mut guests = Vec::new();
     for (id, classic) in group.classic.newest() {
         let (stored, subscription) =
-            as_guest(classic, group.classic.protocol_type(), chosen, context).map_err(refused)?;
+            as_guest(classic, group.classic.protocol_type(), chosen).map_err(refused)?;
         let Some(member) = group.classic.members.get(id) else { continue };
         if member.assignment.as_ref().is_some_and(has_own_data) {
             return Err(refused(OWN_DATA));

@@ -44,8 +44,7 @@ pub(crate) fn join(
     let (entrant, classic) = admit(groups, context, join)?;
     let refused =
         |reason| GroupError::Kind { group: join.group.clone(), kind: GroupKind::Consumer, reason };
-    let (stored, subscription) =
-        as_guest(&classic, &join.protocol_type, None, context).map_err(refused)?;
+    let (stored, subscription) = as_guest(&classic, &join.protocol_type, None).map_err(refused)?;
     check_common_protocol(groups, join, &entrant, &stored)?;
     let name: Name = join.group.as_str().into();
     let new: Name = join.new_member.as_str().into();

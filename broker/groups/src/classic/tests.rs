@@ -66,9 +66,6 @@ const CONTEXT: GroupContext<'static> = GroupContext {
     other_shards: None,
     user: None,
     has_current_lease: true,
-    is_upgraded: true,
-    has_queues: true,
-    has_maintenance: true,
     has_safe_defaults: true,
     connection: None,
 };

@@ -18,7 +18,7 @@ use super::save::{
 use super::topic_names::follow_topic_names;
 use crate::error::GroupError;
 use crate::group::Group;
-use crate::limits::{self, check_count, check_queue, check_written};
+use crate::limits::{self, check_count, check_queue_name, check_written};
 use crate::offsets::{self, own_epoch};
 use crate::options::GroupContext;
 use crate::record::{Name, ShardRecord};
@@ -97,7 +97,7 @@ pub(crate) fn check_start(
 ) -> Result<(), GroupError> {
     let name = commit.group.as_str();
     check_written(name, commit.items.len())?;
-    match (groups.table.existing_queue(name, context), start) {
+    match (groups.table.existing_queue(name), start) {
         (Ok(_), QueueStart::Create) => return Ok(()),
         (Err(GroupError::UnknownQueue { .. }), QueueStart::Create | QueueStart::ResetOrCreate) => {
             return limits::check_new_group(groups, context, name);
@@ -166,7 +166,7 @@ pub(crate) fn answer_leader(
     call: QueueCall,
 ) -> Result<QueueReply, GroupError> {
     // Workers give up on a missing queue, so a deposed coordinator must not report one.
-    let queue = groups.table.existing_queue(&call.group, context);
+    let queue = groups.table.existing_queue(&call.group);
     groups.needs_barrier |= queue.is_err();
     let name = queue?;
     check_count(&name, call.steps.len())?;
@@ -349,7 +349,7 @@ pub(crate) fn export(
     context: &GroupContext<'_>,
     name: &str,
 ) -> Result<Vec<ExportedSaves>, GroupError> {
-    let name = groups.table.existing_queue(name, context)?;
+    let name = groups.table.existing_queue(name)?;
     let Some(group) = groups.table.get(&name) else { return Ok(Vec::new()) };
     let begun = group.offsets.iter().filter(|(_, committed)| committed.offset >= Offset::ZERO);
     let export =
@@ -374,12 +374,8 @@ fn finished(progress: QueueProgress) -> i64 {
 
 impl GroupTable {
     /// The shared name of an existing queue.
-    pub(crate) fn existing_queue(
-        &self,
-        name: &str,
-        context: &GroupContext<'_>,
-    ) -> Result<Name, GroupError> {
-        check_queue(name, context)?;
+    pub(crate) fn existing_queue(&self, name: &str) -> Result<Name, GroupError> {
+        check_queue_name(name)?;
         match self.get_key_value(name) {
             Some((name, group)) if group.is_queue() => Ok(Arc::clone(name)),
             Some(_) => Err(GroupError::NotQueue { group: name.to_owned() }),

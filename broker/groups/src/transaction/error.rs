@@ -6,11 +6,6 @@ use thalweg_protocol::{ErrorCode, ProducerId, ProducerPair, TopicPartition, Tran
 /// Why a request failed. Only after [`Busy`](Self::Busy) may it have taken effect.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransactionError {
-    /// Brokers of an earlier release may still run in the cluster.
-    #[error(
-        "transactions need metadata version 4; run `thalweg cluster upgrade` once all brokers have this release"
-    )]
-    NeedsUpgrade,
     /// The id is empty or too long.
     #[error("a transactional id must have 1 to {max} bytes, this one has {found}")]
     InvalidId { found: usize, max: usize },
@@ -105,7 +100,6 @@ impl TransactionError {
     /// The error code, on which clients act.
     pub const fn code(&self) -> ErrorCode {
         match self {
-            Self::NeedsUpgrade => ErrorCode::UnsupportedVersion,
             Self::InvalidId { .. } | Self::TooManyParticipants { .. } => ErrorCode::InvalidRequest,
             Self::InvalidTimeout { .. } => ErrorCode::InvalidTransactionTimeout,
             Self::InvalidPattern { .. } => ErrorCode::InvalidPattern,

@@ -41,7 +41,7 @@ impl Emptying {
         let mut waiting = BTreeMap::new();
         while clock.now().since(began) < ROUND_MAX {
             if let Some(partition) = self.due.pop() {
-                self.retain(partition, table, clock);
+                self.retain(partition, clock);
             } else if let Some((topic_partition, partition)) = self.begun.pop_first() {
                 match partition.reclaim() {
                     Ok(Reclaiming::Done) => {}
@@ -68,20 +68,16 @@ impl Emptying {
         self.begun.insert(partition.topic_partition(), partition);
     }
 
-    fn retain(&mut self, partition: Arc<Partition>, table: &PartitionTable, clock: &dyn Clock) {
-        retain_exactly(&partition, table, clock);
+    fn retain(&mut self, partition: Arc<Partition>, clock: &dyn Clock) {
+        retain_exactly(&partition, clock);
         if let Some(share) = partition.deleted_share() {
             self.candidates.insert((share, partition.topic_partition()), partition);
         }
     }
 }
 
-pub(super) fn retain_exactly(
-    partition: &Arc<Partition>,
-    table: &PartitionTable,
-    clock: &dyn Clock,
-) {
-    if let Err(error) = partition.retain_exactly(clock, table.has_shared_defaults()) {
+pub(super) fn retain_exactly(partition: &Arc<Partition>, clock: &dyn Clock) {
+    if let Err(error) = partition.retain_exactly(clock) {
         report(partition, &error);
     }
 }

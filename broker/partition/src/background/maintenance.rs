@@ -229,7 +229,7 @@ impl Rounds {
         if !partition.is_retention_urgent(&*self.clock) {
             return;
         }
-        retain_exactly(&partition, &self.table, &*self.clock);
+        retain_exactly(&partition, &*self.clock);
         if partition.deleted_share() >= Some(RELIEVING_SHARE_MIN) {
             self.emptying.begin(partition);
         }

@@ -94,7 +94,6 @@ pub struct PartitionTable {
     inserted: watch::Sender<()>,
     placement: Option<Arc<dyn Placement>>,
     uncertain_leaderships: UncertainLeaderships,
-    has_shared_defaults: AtomicBool,
 }
 
 impl PartitionTable {
@@ -112,7 +111,6 @@ impl PartitionTable {
             inserted: watch::Sender::new(()),
             placement: None,
             uncertain_leaderships: UncertainLeaderships::default(),
-            has_shared_defaults: AtomicBool::new(false),
         }
     }
 
@@ -181,16 +179,6 @@ impl PartitionTable {
         for directory in &self.directories {
             directory.dir().check_settings_by(check.clone());
         }
-    }
-
-    /// Whether all brokers have the same defaults for topics, so that a follower has the settings
-    /// of its leader.
-    pub(crate) fn has_shared_defaults(&self) -> bool {
-        self.has_shared_defaults.load(Ordering::Relaxed)
-    }
-
-    pub fn set_has_shared_defaults(&self, are_shared: bool) {
-        self.has_shared_defaults.store(are_shared, Ordering::Relaxed);
     }
 
     /// The leaderships that another broker may have taken over.

@@ -93,7 +93,7 @@ fn jump_expires_no_record_and_no_producer() {
         let mut broker = Broker::new(|_| {});
         broker.append(NOW, b"key", Some(b"value"));
         broker.shift_clock(YEAR_MS);
-        broker.node.partition.retain_exactly(&*broker.clock, true).unwrap();
+        broker.node.partition.retain_exactly(&*broker.clock).unwrap();
         assert_eq!(broker.clean(), (0, 1), "expired early");
         broker.clock.resume().unwrap();
         assert_eq!(broker.clean(), (1, 0));
@@ -121,7 +121,7 @@ fn untrusted_clock_makes_no_record_older() {
     broker.append(NOW, b"key", Some(b"value"));
     assert_eq!(broker.clean(), (0, 1));
     broker.clock.resume().unwrap();
-    broker.node.partition.retain_exactly(&*broker.clock, true).unwrap();
+    broker.node.partition.retain_exactly(&*broker.clock).unwrap();
     assert_eq!(broker.clean(), (0, 1));
 }
 

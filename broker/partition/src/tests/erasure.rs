@@ -26,7 +26,6 @@ struct Broker {
 impl Broker {
     fn new() -> Self {
         let node = ReplicaNode::new(1, ReplicaDurability::Synced);
-        node.partition.dir().allow_append_times();
         node.lead_by(&Leadership::sole(node.me.broker, LeaderEpoch::new(1)));
         let metrics = Arc::clone(&Metrics::new(&BrokerConfig::default()).compaction);
         let broker = Self { node, metrics, epoch: 1 };

@@ -15,11 +15,11 @@ pub(super) fn fill_disk(node: &ReplicaNode) {
     assert!(node.partition.dir().failed("write", &ErrorKind::StorageFull.into()));
 }
 
-fn expire_all(node: &ReplicaNode, has_shared_defaults: bool) {
+fn expire_all(node: &ReplicaNode) {
     let mut settings = PartitionSettings::clone(&node.partition.settings());
     settings.log.retention_ms = Some(1);
     node.partition.alter(settings).unwrap();
-    node.partition.retain_exactly(&ManualClock::new(NOW.plus(2)), has_shared_defaults).unwrap();
+    node.partition.retain_exactly(&ManualClock::new(NOW.plus(2))).unwrap();
 }
 
 /// Both replicas have three committed records.
@@ -51,9 +51,7 @@ fn follower_frees_its_active_segment_with_the_leader() {
 fn full_follower_applies_retention_itself() {
     let (leader, follower) = replicated();
     fill_disk(&follower);
-    expire_all(&follower, false);
-    assert_eq!(follower.partition.describe().log_start, Offset::ZERO, "its leader may keep more");
-    expire_all(&follower, true);
+    expire_all(&follower);
     assert_eq!(follower.partition.describe().bytes, 0);
     follower.disk.set_capacity(None);
     follower.partition.dir().check_space();
@@ -67,7 +65,7 @@ fn full_follower_applies_retention_itself() {
 fn retention_deletes_up_to_an_uncommitted_tail() {
     let (leader, _follower) = replicated();
     leader.append(3).unwrap();
-    expire_all(&leader, true);
+    expire_all(&leader);
     let described = leader.partition.describe();
     assert_eq!([described.log_start, described.log_end].map(Offset::get), [3, 4]);
 }

@@ -82,7 +82,7 @@ fn retention_waits_for_current_settings_and_resumes() {
     let mut rounds = maintenance(&node);
     node.clock.advance(MINUTE);
     rounds.round();
-    node.partition.retain_exactly(&*node.clock, true).unwrap();
+    node.partition.retain_exactly(&*node.clock).unwrap();
     assert_eq!(log_start(&node), 0);
     is_current.store(true, Ordering::Relaxed);
     rounds.round();
@@ -114,7 +114,7 @@ fn hold_from(node: &ReplicaNode, holds: &QueueHolds, starts: &[i64]) {
 /// Applies retention in the usual way and as on a full disk, and returns the log start.
 fn retain(node: &ReplicaNode) -> i64 {
     node.partition.clean(&*node.clock).unwrap();
-    node.partition.retain_exactly(&*node.clock, true).unwrap();
+    node.partition.retain_exactly(&*node.clock).unwrap();
     log_start(node)
 }
 
@@ -206,7 +206,7 @@ fn follower_with_later_start(isr: &[i32]) -> (ReplicaNode, ReplicaNode) {
         follower.fetch(&leader);
     }
     keep_for(&follower, Some(1));
-    follower.partition.retain_exactly(&ManualClock::new(NOW.plus(2)), true).unwrap();
+    follower.partition.retain_exactly(&ManualClock::new(NOW.plus(2))).unwrap();
     assert_eq!(log_start(&follower), 3, "vacuous");
     leader.lead_by(&leadership(1, 1, isr));
     (leader, follower)
@@ -263,7 +263,7 @@ fn leader_deletes_due_records_that_a_follower_lacks() {
     }
     leader.partition.clean(&*leader.clock).unwrap();
     assert_eq!(log_start(&leader), 0, "vacuous: a disk with space keeps whole segments");
-    follower.partition.retain_exactly(&*follower.clock, true).unwrap();
+    follower.partition.retain_exactly(&*follower.clock).unwrap();
     follower.fetch(&leader);
     leader.partition.clean(&*leader.clock).unwrap();
     assert!(log_start(&leader) > 0 && log_start(&leader) == log_start(&follower));

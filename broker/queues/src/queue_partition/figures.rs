@@ -74,7 +74,7 @@ impl QueuePartition {
 
     pub(super) fn update_limit(&mut self, context: &QueueContext<'_>) {
         let limit = self.limit(context);
-        self.has_news |= context.has_summaries && limit != self.summary.limit;
+        self.has_news |= limit != self.summary.limit;
         self.summary.limit = limit;
     }
 

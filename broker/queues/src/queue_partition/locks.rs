@@ -196,8 +196,7 @@ impl QueuePartition {
             });
             self.promised = self.promised.saturating_sub(1);
         }
-        let generation = context.has_generations.then_some(self.saver.generation());
-        let Some(delivery) = builder.build(generation) else { return false };
+        let Some(delivery) = builder.build(self.saver.generation()) else { return false };
         self.unsaved.push(Ticket { request, part: ResponsePart::Acquired(delivery) });
         true
     }

@@ -373,25 +373,21 @@ fn damaged_export_is_refused_or_works() {
 
 #[test]
 fn receipt_from_before_a_reset_ends_no_lock() {
-    for is_from_earlier_release in [false, true] {
-        let mut script = ModelQueueScript::new();
-        script.has_generations = !is_from_earlier_release;
-        script.append(1);
-        script.wake();
-        script.has_generations = true;
-        let old = script.take(1, BYTES);
-        script.shard.reset(Offset::ZERO, LeaderEpoch::UNCHECKED, script.log.epoch);
-        script.wait(Duration::from_secs(2));
-        let new = script.take(1, BYTES);
-        assert_eq!((new[0].offset, new[0].attempt), (old[0].offset, old[0].attempt));
-        for verdict in [Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew] {
-            script.decide(&old, verdict);
-            let refusal = QueueError::OtherGeneration { offset: Offset::ZERO };
-            assert_eq!(script.response.acknowledged, [Err(refusal)]);
-            script.replace_leader();
-            assert!(script.decide(&new, Verdict::Renew), "{:?}", script.response);
-        }
-        // The client of an earlier release drops the generation.
-        script.accept(&[Receipt { generation: None, ..new[0] }]);
+    let mut script = ModelQueueScript::new();
+    script.append(1);
+    script.wake();
+    let old = script.take(1, BYTES);
+    script.shard.reset(Offset::ZERO, LeaderEpoch::UNCHECKED, script.log.epoch);
+    script.wait(Duration::from_secs(2));
+    let new = script.take(1, BYTES);
+    assert_eq!((new[0].offset, new[0].attempt), (old[0].offset, old[0].attempt));
+    for verdict in [Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew] {
+        script.decide(&old, verdict);
+        let refusal = QueueError::OtherGeneration { offset: Offset::ZERO };
+        assert_eq!(script.response.acknowledged, [Err(refusal)]);
+        script.replace_leader();
+        assert!(script.decide(&new, Verdict::Renew), "{:?}", script.response);
     }
+    // Kafka's clients send no generation.
+    script.accept(&[Receipt { generation: None, ..new[0] }]);
 }

@@ -32,7 +32,6 @@ pub struct ModelQueueScript {
     pub settings_lag: Option<Duration>,
     pub limits: QueueLimits,
     pub is_shard_full: bool,
-    pub has_generations: bool,
     /// The call that the shard has not answered.
     call: Option<QueueCall>,
     /// The deliveries that were sent.
@@ -64,7 +63,6 @@ impl ModelQueueScript {
             settings_lag: Some(Duration::ZERO),
             limits: QueueLimits::DEFAULT,
             is_shard_full: false,
-            has_generations: true,
             call: None,
             deliveries: Vec::new(),
             reads: Vec::new(),
@@ -121,8 +119,6 @@ impl ModelQueueScript {
             wall: self.wall,
             settings: &self.settings,
             settings_confirmed: self.settings_lag.map(confirmed),
-            has_summaries: true,
-            has_generations: self.has_generations,
             lends_members: true,
             limits: self.limits,
             logs: &self.log,
@@ -183,7 +179,7 @@ impl ModelQueueScript {
                     offset,
                     attempt,
                     leader_epoch,
-                    generation,
+                    generation: Some(generation),
                 }));
             }
         }

@@ -226,9 +226,7 @@ impl World {
                 wall,
                 settings,
                 settings_confirmed,
-                has_summaries: true,
                 lends_members: true,
-                has_generations: true,
                 limits,
                 logs: log,
             },
@@ -551,7 +549,7 @@ fn receipts(Delivery { records, acquired, generation }: Delivery) -> Vec<(Receip
                 offset: record.offset,
                 attempt: range.attempt,
                 leader_epoch: range.leader_epoch,
-                generation,
+                generation: Some(generation),
             };
             let name = u64::from_be_bytes(record.value.unwrap()[..].try_into().unwrap());
             found.push((receipt, usize::try_from(name).unwrap()));

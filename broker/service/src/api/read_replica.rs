@@ -7,7 +7,7 @@
 
 use std::cell::LazyCell;
 
-use thalweg_cluster::{Image, OPERATIONS_SINCE, Partition, Replica, is_healthy};
+use thalweg_cluster::{Image, Partition, Replica, is_healthy};
 use thalweg_protocol::{BrokerId, Offset, TopicPartition};
 
 use super::Services;
@@ -40,10 +40,6 @@ pub(super) fn route(
 ) -> Routing {
     let image = services.metadata.image();
     let me = services.table.me();
-    // Followers of earlier releases would send the consumer back.
-    if image.metadata_version() < OPERATIONS_SINCE {
-        return Routing::Leader;
-    }
     // Without a current lease, a follower may have left the ISR unnoticed.
     let is_current = LazyCell::new(|| services.lease.is_current());
     if consumer.is_near(&image, me) {

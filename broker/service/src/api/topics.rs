@@ -9,9 +9,8 @@ use std::time::Duration;
 
 use thalweg_cluster::request::{AlterTopics, ChangeFactor, DeleteTopics, TrashTopics};
 use thalweg_cluster::{
-    ControllerRequest, ControllerResponse, CreatedTopic, Deletion, Each, Image, MAINTENANCE_SINCE,
-    MetadataError, NewTopic, OPERATIONS_SINCE, Refusal, TopicChange, TopicSelector, TopicSettings,
-    inherit_from_trash,
+    ControllerRequest, ControllerResponse, CreatedTopic, Deletion, Each, Image, MetadataError,
+    NewTopic, Refusal, TopicChange, TopicSelector, TopicSettings, inherit_from_trash,
 };
 use thalweg_config::{AppliedDefaults, LikelySeconds, WantedTopic};
 use thalweg_partition::refusal_of_all;
@@ -385,20 +384,18 @@ async fn delete(
     Ok(Deleted { topics: results.collect() })
 }
 
-/// Below the metadata version with the trash, every deletion is final.
 async fn ask_to_delete(
     services: &Services,
     Delete { topics, purge, validate_only }: Delete,
     timeout: Duration,
 ) -> Result<Each<Deletion>, Failure> {
-    let image = services.metadata.image();
-    let request: ControllerRequest = if purge || image.metadata_version() < MAINTENANCE_SINCE {
+    let request: ControllerRequest = if purge {
         DeleteTopics { topics }.into()
     } else {
         TrashTopics { topics, now: services.clock.stamp() }.into()
     };
     let response = if validate_only {
-        request.plan(&image, &services.purger.rules, &mut || 0)?.1
+        request.plan(&services.metadata.image(), &services.purger.rules, &mut || 0)?.1
     } else {
         services.metadata.submit(request, timeout).await?
     };
@@ -572,8 +569,8 @@ fn added_partitions<E>(before: &Image, changes: &[TopicChange], results: &[Resul
 /// controller's other decisions.
 const ALTERED_TOPICS_MAX: usize = 1_000;
 
-/// Sends the changes to the controller, in their order. Each change that starts moves is a request
-/// of its own.
+/// Sends the changes to the controller, in their order. A change of the replication factor is a
+/// request of its own, because it starts moves.
 async fn alter_in_parts(
     services: &Services,
     changes: &[TopicChange],
@@ -581,12 +578,11 @@ async fn alter_in_parts(
     deadline: Instant,
 ) -> Result<Each<()>, Failure> {
     let metadata = &services.metadata;
-    let version = metadata.image().metadata_version();
     let mut results = Vec::with_capacity(changes.len());
     let mut rest = changes.iter().cloned().peekable();
     while let Some(mut change) = rest.next() {
         let left = deadline.saturating_duration_since(Instant::now());
-        if starts_moves(&change, version) {
+        if change.replication_factor.is_some() {
             change.replication_factor.take_if(|factor| *factor == AlterTopic::AUTOMATIC_FACTOR);
             results.push(
                 match metadata.execute(ChangeFactor { change, validate_only }, left).await {
@@ -595,22 +591,12 @@ async fn alter_in_parts(
                 },
             );
         } else {
-            let next = from_fn(|| rest.next_if(|next| !starts_moves(next, version)));
+            let next = from_fn(|| rest.next_if(|next| next.replication_factor.is_none()));
             let changes = once(change).chain(next).take(ALTERED_TOPICS_MAX).collect();
             results.extend(metadata.execute(AlterTopics { changes, validate_only }, left).await?);
         }
     }
     Ok(results)
-}
-
-/// Whether the change is sent as `ChangeFactor`, which reaches a new replication factor by moving
-/// replicas. Before the metadata version with moves, a fixed factor is an ordinary change that
-/// takes effect at once, and the controller refuses an automatic factor.
-fn starts_moves(change: &TopicChange, version: u16) -> bool {
-    let is_automatic = |factor| factor == AlterTopic::AUTOMATIC_FACTOR;
-    change
-        .replication_factor
-        .is_some_and(|factor| version >= OPERATIONS_SINCE || is_automatic(factor))
 }
 
 fn affects_minimum(change: &TopicChange) -> bool {

@@ -36,9 +36,9 @@ pub enum ShardCall {
     AppendLetters { target: TopicPartition, letters: Letters },
     /// Asks the shard of a group for its topics.
     Topics { group: String },
-    /// Has the leader of these partitions open them for a queue. Needs metadata version 6.
+    /// Has the leader of these partitions open them for a queue.
     Wake { group: String, partitions: Vec<TopicPartition> },
-    /// Asks the leader of `_schemas` for the schemas of validated topics. Needs metadata version 7.
+    /// Asks the leader of `_schemas` for the schemas of validated topics.
     ListSchemas { questions: Vec<Question> },
     /// Asks these shards for the starts of all their queues. Needs metadata version 9.
     ListQueueStarts { shards: Vec<PartitionIndex> },

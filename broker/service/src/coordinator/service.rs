@@ -9,7 +9,7 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use futures_util::future::Either;
-use thalweg_cluster::{Heartbeats, MetadataHandle, OFFSETS_TOPIC, OPERATIONS_SINCE, QUEUES_SINCE};
+use thalweg_cluster::{Heartbeats, MetadataHandle, OFFSETS_TOPIC};
 use thalweg_config::BrokerConfig;
 use thalweg_groups::{
     DescribedGroup, DescribedTransaction, GroupError, GroupOptions, GroupState, ListedGroup, Name,
@@ -293,9 +293,6 @@ impl Coordinator {
     /// Fails unless the cluster can serve transactions.
     pub fn check_transactions(&self) -> Result<(), CoordinatorError> {
         let image = self.router.image();
-        if image.metadata_version() < OPERATIONS_SINCE {
-            return Err(GroupError::Transaction(TransactionError::NeedsUpgrade).into());
-        }
         // Only an earlier release can have stored this value.
         let durability =
             image.topic_named(OFFSETS_TOPIC).and_then(|it| it.configs.get("durability"));
@@ -335,14 +332,6 @@ impl Coordinator {
         self.router.options().wakes.subscribe()
     }
 
-    /// Fails unless the cluster can have a queue with this name.
-    pub fn check_queue(&self, group: &str) -> Result<(), GroupError> {
-        if self.router.image().metadata_version() < QUEUES_SINCE {
-            return Err(GroupError::QueuesNeedUpgrade);
-        }
-        check_queue_name(group)
-    }
-
     /// The topics in which a queue has offsets or subscriptions. Its shard may be led by any
     /// broker.
     pub async fn topics_of(
@@ -350,7 +339,7 @@ impl Coordinator {
         group: &str,
         timeout: Duration,
     ) -> Result<Vec<TopicId>, CoordinatorError> {
-        self.check_queue(group)?;
+        check_queue_name(group)?;
         let call = ShardCall::Topics { group: group.to_owned() };
         match self.calls.call_shard_of(group, call, timeout).await {
             Some(Ok(ShardReply::Topics(topics))) => Ok(topics),

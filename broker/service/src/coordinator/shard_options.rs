@@ -3,10 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_cluster::{
-    Heartbeats, MAINTENANCE_SINCE, MetadataHandle, OPERATIONS_SINCE, QUEUES_SINCE,
-    SAFE_DEFAULTS_SINCE,
-};
+use thalweg_cluster::{Heartbeats, MetadataHandle, SAFE_DEFAULTS_SINCE};
 use thalweg_metrics::CoordinatorMetrics;
 use thalweg_partition::PartitionTable;
 use thalweg_problems::Readiness;
@@ -87,13 +84,10 @@ impl ShardOptions {
             classic_bytes_elsewhere: elsewhere.classic_bytes,
             transactional_ids_elsewhere: elsewhere.transactional_ids,
             save_bytes_elsewhere: elsewhere.save_bytes,
-            has_queues: topics.image.metadata_version() >= QUEUES_SINCE,
-            has_maintenance: topics.image.metadata_version() >= MAINTENANCE_SINCE,
             has_safe_defaults: topics.image.metadata_version() >= SAFE_DEFAULTS_SINCE,
             other_shards: Some(shares),
             user: None,
             connection: None,
-            is_upgraded: topics.image.metadata_version() >= OPERATIONS_SINCE,
             has_current_lease: topics.is_current,
         }
     }

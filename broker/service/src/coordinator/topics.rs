@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use thalweg_cluster::{AclSubject, Image, Topic, WITNESSES_SINCE};
+use thalweg_cluster::{AclSubject, Image, Topic};
 use thalweg_config::GroupSettings;
 use thalweg_partition::PartitionTable;
 use thalweg_protocol::access::{Operation, ResourceKind};
@@ -132,9 +132,7 @@ impl ClusterTopics for ImageTopics {
 
     fn may_be_replaced_since(&self, topic_partition: TopicPartition, epoch: LeaderEpoch) -> bool {
         let Some(entry) = self.image.partition(topic_partition) else { return false };
-        // Leaders of earlier releases cannot be woken, so an idle queue would stay outdated.
-        self.image.metadata_version() >= WITNESSES_SINCE
-            && (entry.leader == BrokerId::NONE || epoch < entry.unclean_epoch)
+        entry.leader == BrokerId::NONE || epoch < entry.unclean_epoch
     }
 
     fn log_end(&self, topic_partition: TopicPartition) -> Option<Offset> {

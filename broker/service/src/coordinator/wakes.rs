@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use thalweg_cluster::WITNESSES_SINCE;
 use thalweg_groups::Name;
 use thalweg_protocol::{BrokerId, TopicPartition};
 use tokio::time::timeout;
@@ -24,9 +23,6 @@ const CALLS_MAX: usize = 16;
 
 pub(super) async fn wake_leaders(calls: &Calls, wakes: Vec<(Name, TopicPartition)>) {
     let image = calls.router.image();
-    if image.metadata_version() < WITNESSES_SINCE {
-        return;
-    }
     let mut by_leader = BTreeMap::<BrokerId, BTreeMap<Name, Vec<TopicPartition>>>::new();
     for (group, topic_partition) in wakes {
         if let Some(entry) =

@@ -11,9 +11,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use thalweg_cluster::{
-    ImagePart, ImageWatch, MAINTENANCE_SINCE, MetadataIndex, SHARING_SINCE, WITNESSES_SINCE,
-};
+use thalweg_cluster::{ImagePart, ImageWatch, MetadataIndex};
 use thalweg_config::GroupSettings;
 use thalweg_groups::QueueReply;
 use thalweg_partition::CommitWatcher;
@@ -204,9 +202,7 @@ impl QueueWorkerTask {
             settings: &settings,
             // A single broker sends no heartbeats, and no other broker changes its metadata.
             settings_confirmed: if image.brokers().len() == 1 { Some(now) } else { confirmed },
-            has_summaries: image.metadata_version() >= WITNESSES_SINCE,
-            has_generations: image.metadata_version() >= MAINTENANCE_SINCE,
-            lends_members: image.metadata_version() >= SHARING_SINCE && image.brokers().len() > 1,
+            lends_members: image.brokers().len() > 1,
             limits: QueueLimits { window_min, ..QueueLimits::DEFAULT },
             logs: &LedLogs {
                 table: &options.table,

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_cluster::{
-    Balance, ControllerRequest, Delta, Image, MetadataHandle, MetadataIndex, OPERATIONS_SINCE,
+    Balance, ControllerRequest, Delta, Image, MetadataHandle, MetadataIndex,
     Partition as PartitionEntry, ReplicaReport,
 };
 use thalweg_partition::{Partition, PartitionTable};
@@ -274,8 +274,7 @@ impl AfterRestart {
     fn rebuild_unopened(&self, image: &Image) -> Option<ControllerRequest> {
         let broker = self.table.me();
         let known = image.broker(broker)?;
-        if image.metadata_version() < OPERATIONS_SINCE || image.settings().balance() == Balance::Off
-        {
+        if image.settings().balance() == Balance::Off {
             return None;
         }
         let unopened = self.table.unopened().into_iter().filter_map(|topic_partition| {

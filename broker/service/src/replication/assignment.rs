@@ -39,10 +39,7 @@ use self::backlog::AssignmentBacklog;
 use self::changes::Changes;
 use self::folders::{Folders, OpenLog, Removal};
 pub(super) use self::job::{AssignmentJob, FinishedJob};
-use thalweg_cluster::{
-    ControllerRequest, DEFAULTS_SINCE, Image, MAINTENANCE_SINCE, OPERATIONS_SINCE, StopsInForce,
-    Topic, WITNESSES_SINCE,
-};
+use thalweg_cluster::{ControllerRequest, Image, StopsInForce, Topic};
 use thalweg_config::{BrokerConfig, Defaults, TopicConfig, TopicOverrides};
 use thalweg_metrics::Metrics;
 use thalweg_partition::{
@@ -277,20 +274,13 @@ impl Assignment {
                 directory.dir().forget_lost_frame(|| self.unreported(directory.dir(), image));
             }
             directory.dir().set_producer_next(image.producer_next());
-            if image.metadata_version() >= WITNESSES_SINCE {
-                directory.dir().allow_appended_checkpoints();
-            }
-            if image.metadata_version() >= MAINTENANCE_SINCE {
-                directory.dir().allow_append_times();
-            }
-            if image.metadata_version() >= OPERATIONS_SINCE && image.topics().next().is_some() {
+            if image.topics().next().is_some() {
                 directory.allow_journal(self.journal_limits(directory.dir()));
             }
         }
         for topic in &plan.alter {
             self.alter(topic);
         }
-        self.options.table.set_has_shared_defaults(image.metadata_version() >= DEFAULTS_SINCE);
         self.add_replicas(plan);
         self.done = Arc::clone(image);
         self.announce();

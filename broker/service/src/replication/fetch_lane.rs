@@ -4,7 +4,6 @@
 //! Invariant: while a broker runs, it fetches a partition from a given leader in one lane only. The
 //! leader relies on the order of a follower's fetches and reports, and lanes overtake each other.
 
-use thalweg_cluster::WITNESSES_SINCE;
 use thalweg_protocol::TopicPartition;
 
 /// The lane is the highest byte of a session's number.
@@ -24,7 +23,6 @@ const ALL_LANES_MAX: usize = 128;
 pub struct FetchLane(u8);
 
 impl FetchLane {
-    /// The only lane of releases up to 0.3.0.
     pub const FIRST: Self = Self(0);
     pub(super) const LAST: Self = Self(u8::MAX);
 
@@ -58,11 +56,7 @@ pub(super) struct LanePolicy {
 
 impl LanePolicy {
     /// Many leaders keep the cores busy with one lane each, and fewer lanes need fewer messages.
-    pub(super) fn count(self, brokers: usize, metadata_version: u16) -> u8 {
-        // Below this version, a leader may be of a release that has only one lane.
-        if metadata_version < WITNESSES_SINCE {
-            return 1;
-        }
+    pub(super) fn count(self, brokers: usize) -> u8 {
         let leaders = brokers.saturating_sub(1).max(1);
         let wanted = match self.configured {
             0 => (self.cores / CORES_PER_LANE / leaders).min(AUTOMATIC_LANES_MAX),
@@ -82,18 +76,10 @@ mod tests {
 
     #[test]
     fn lanes_follow_cores_brokers_and_setting() {
-        let count = |configured, cores, brokers| {
-            LanePolicy { configured, cores }.count(brokers, WITNESSES_SINCE)
-        };
+        let count = |configured, cores, brokers| LanePolicy { configured, cores }.count(brokers);
         assert_eq!([2, 8, 32].map(|cores| count(0, cores, 3)), [1, 2, 4]);
         assert_eq!([1, 9, 100].map(|brokers| count(0, 32, brokers)), [4, 2, 1]);
         assert_eq!([3, 60, 200].map(|brokers| count(8, 2, brokers)), [8, 2, 1]);
-    }
-
-    #[test]
-    fn earlier_releases_get_one_lane() {
-        assert_eq!(LanePolicy { configured: 8, cores: 32 }.count(3, WITNESSES_SINCE - 1), 1);
-        assert_eq!(FetchLane::FIRST.first_session(), 1);
     }
 
     #[test]

@@ -116,7 +116,7 @@ impl Fetchers {
         let LeaderLanes { count, inboxes, lag } = leaders.entry(leader).or_insert_with(|| {
             let image = metadata.image();
             LeaderLanes {
-                count: policy.count(image.brokers().len(), image.metadata_version()),
+                count: policy.count(image.brokers().len()),
                 inboxes: HashMap::new(),
                 lag: Arc::new(LeaderLag::new(options.metrics.lag_behind(leader))),
             }

@@ -112,7 +112,7 @@ mod tests {
             directories: vec![DirectoryId::from_bytes([number; 16])],
             fenced,
             incarnation: number.into(),
-            metadata_version_max: 4,
+            metadata_version_max: 8,
             marks: Vec::new(),
             offline: Vec::new(),
             troubled: Vec::new(),
@@ -124,7 +124,7 @@ mod tests {
     /// The brokers and the controller that the listener `a` names. Broker 2 is the controller.
     fn named(states: [(&str, bool); 3]) -> (Vec<i32>, i32) {
         let cluster = ClusterId::from_bytes([1; 16]);
-        let created = ClusterCreated { cluster, metadata_version: 4, controller: BrokerId::new(2) };
+        let created = ClusterCreated { cluster, metadata_version: 8, controller: BrokerId::new(2) };
         let mut records = vec![created.into()];
         records.extend((1..).zip(states).map(|(id, (name, fenced))| registered(id, name, fenced)));
         let image = Image::default().with_entry(MetadataIndex::ZERO.next(), Term::FIRST, &records);

@@ -54,9 +54,7 @@ fn error_code(failure: &Failure, may_be_librdkafka: bool) -> kafka::ErrorCode {
     // If the cluster is not ready for transactions, librdkafka gives up and shows the message only
     // after an authorization error. Newer versions come from clients that show it only after other
     // errors.
-    if may_be_librdkafka
-        && matches!(failure.code, ErrorCode::UnsupportedVersion | ErrorCode::InvalidConfig)
-    {
+    if may_be_librdkafka && failure.code == ErrorCode::InvalidConfig {
         return kafka::ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     }
     kafka_error(ApiKey::FindCoordinator, failure)
@@ -104,5 +102,19 @@ fn coordinator(
             error_message: Some(failure.message),
             ..Default::default()
         },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Release 0.1.0 could store `durability=replicated` for the topic of groups.
+    #[test]
+    fn librdkafka_gives_up_without_synced_transactions() {
+        let failure = Failure::new(ErrorCode::InvalidConfig, "not synced");
+        let denied = kafka::ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+        assert_eq!(error_code(&failure, true), denied);
+        assert_ne!(error_code(&failure, false), denied);
     }
 }

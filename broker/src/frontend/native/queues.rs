@@ -56,7 +56,7 @@ fn received(received: Received) -> Reply<native::ReceiveResponse> {
     let codes = [error_codes(&received.acknowledged), error_codes(&received.partitions)].concat();
     let partition = |(topic_partition, result): (TopicPartition, Result<Delivery, Failure>)| {
         let (delivery, error) = split(result);
-        let generation = delivery.as_ref().and_then(|delivery| Some(delivery.generation?.0));
+        let generation = delivery.as_ref().map(|delivery| delivery.generation.0);
         let (records, acquired) =
             delivery.map_or_default(|delivery| (delivery.records, delivery.acquired));
         ReceivedPartition {

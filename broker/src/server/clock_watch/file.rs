@@ -3,7 +3,6 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_cluster::MAINTENANCE_SINCE;
 use thalweg_protocol::TimestampMs;
 use thalweg_runtime::{StoredClock, StoredStep, StoredStops};
 use thalweg_safeguards::MutexExt;
@@ -44,13 +43,12 @@ impl ClockFile {
     /// Replaces the file if it is outdated. Calls `current` after an earlier write has ended.
     pub(super) fn update(
         &self,
-        metadata_version: u16,
         current: impl FnOnce() -> StoredClock,
     ) -> Result<(), CheckpointError> {
         let _writing = self.writing.locked();
         let current = current();
         if self.is_outdated_by(&current) {
-            let (format, content) = encode(&current, metadata_version);
+            let (format, content) = encode(&current);
             self.dir.write_checkpoint(&self.dir.path().join(FILE), &format, &content)?;
             *self.stored.locked() = Some(current);
         }
@@ -59,15 +57,12 @@ impl ClockFile {
 }
 
 /// Version 1 lacks the earlier steps, and the stops, which take their place if there is no jump.
-/// Earlier releases read no other version.
-fn encode(clock: &StoredClock, metadata_version: u16) -> (CheckpointFormat, Vec<u8>) {
+fn encode(clock: &StoredClock) -> (CheckpointFormat, Vec<u8>) {
     let mut steps = vec![StoredStep { jump_ms: clock.jump_ms, waited: clock.waited }];
-    if metadata_version >= MAINTENANCE_SINCE {
-        steps.extend(&clock.earlier_steps);
-        let StoredStops { total_ms, longest_ms } = clock.stops;
-        let waited = Duration::from_millis(longest_ms.unsigned_abs());
-        steps.extend((total_ms > 0).then_some(StoredStep { jump_ms: total_ms, waited }));
-    }
+    steps.extend(&clock.earlier_steps);
+    let StoredStops { total_ms, longest_ms } = clock.stops;
+    let waited = Duration::from_millis(longest_ms.unsigned_abs());
+    steps.extend((total_ms > 0).then_some(StoredStep { jump_ms: total_ms, waited }));
     let mut content = clock.reference.get().to_be_bytes().to_vec();
     for step in &steps {
         content.extend(step.jump_ms.to_be_bytes());
@@ -111,10 +106,10 @@ mod tests {
     use super::*;
 
     /// Compares the encoded clock with a golden file, and returns the file's clock.
-    fn check_golden(file: &str, clock: &StoredClock, metadata_version: u16) -> StoredClock {
+    fn check_golden(file: &str, clock: &StoredClock) -> StoredClock {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(file);
         let golden = checkpoint::read(&OsFileSystem, &path, &FORMAT).unwrap().unwrap();
-        let (format, content) = encode(clock, metadata_version);
+        let (format, content) = encode(clock);
         assert_eq!((format.version, &content), (golden.version, &golden.content));
         decode(&golden.content).unwrap()
     }
@@ -130,15 +125,11 @@ mod tests {
         };
         let earlier = StoredStep { jump_ms: -60_000, waited: Duration::from_hours(2) };
         let two_steps = StoredClock { earlier_steps: vec![earlier], ..one_step };
-        assert_eq!(check_golden(FILE, &one_step, MAINTENANCE_SINCE), one_step);
-        assert_eq!(check_golden(FILE, &two_steps, MAINTENANCE_SINCE - 1), one_step);
-        assert_eq!(
-            check_golden("clock-steps.checkpoint", &two_steps, MAINTENANCE_SINCE),
-            two_steps
-        );
+        assert_eq!(check_golden(FILE, &one_step), one_step);
+        assert_eq!(check_golden("clock-steps.checkpoint", &two_steps), two_steps);
         let stops = StoredStops { total_ms: 1_209_600_000, longest_ms: 604_800_000 };
         let stopped = StoredClock { jump_ms: 0, stops, ..one_step };
-        assert_eq!(check_golden("clock-stops.checkpoint", &stopped, MAINTENANCE_SINCE), stopped);
+        assert_eq!(check_golden("clock-stops.checkpoint", &stopped), stopped);
         assert_eq!(decode(&[0; 25]), None);
         assert_eq!(decode(&[0; 32]), None);
     }

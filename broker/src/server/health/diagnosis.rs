@@ -78,8 +78,7 @@ pub(super) enum UnreadyReason {
     CutOff,
     /// It reaches neither a controller nor most of the other brokers.
     Isolated,
-    /// The metadata has the reason from version 4 on.
-    Quarantine(Option<Sickness>),
+    Quarantine(Sickness),
 }
 
 /// The leaderships of replicated partitions for which clients are sent away.
@@ -188,10 +187,8 @@ impl Diagnosis {
     /// Whether a long hang, or a quarantine of a broker that may be unreachable, has just begun.
     fn closes_once(&mut self, symptoms: &Symptoms) -> bool {
         let hangs_long = symptoms.hang.as_ref().is_some_and(|(_, time)| *time >= CLOSE_AFTER_HANG);
-        let may_be_unreachable = matches!(
-            symptoms.quarantine,
-            Some(UnreadyReason::Quarantine(None | Some(Sickness::Unreachable)))
-        );
+        let may_be_unreachable =
+            matches!(symptoms.quarantine, Some(UnreadyReason::Quarantine(Sickness::Unreachable)));
         let has_reason = hangs_long || may_be_unreachable;
         !std::mem::replace(&mut self.has_closed_once, has_reason) && has_reason
     }
@@ -211,8 +208,7 @@ impl UnreadyReason {
             Self::HangingDisk(_) => "hanging_disk",
             Self::StuckMetadata => "stuck_metadata",
             Self::CutOff | Self::Isolated => "cut_off",
-            Self::Quarantine(Some(sickness)) => sickness.code(),
-            Self::Quarantine(None) => "quarantine",
+            Self::Quarantine(sickness) => sickness.code(),
         }
     }
 }
@@ -237,13 +233,9 @@ impl fmt::Display for UnreadyReason {
                 "cut off from the controller and from most other brokers; check this broker's network, and that their \
                  machines run",
             ),
-            Self::Quarantine(Some(sickness)) => {
+            Self::Quarantine(sickness) => {
                 write!(f, "in quarantine, because {sickness}; {}", sickness.advice())
             }
-            Self::Quarantine(None) => f.write_str(
-                "in quarantine, because its peers cannot connect to it or it has failed repeatedly; the controller's \
-                 log has the reason",
-            ),
         }
     }
 }

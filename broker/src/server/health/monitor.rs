@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use thalweg_cluster::{
     Broker, BrokerStatus, ControllerService, FailingDirectories, HEARTBEAT_INTERVAL, Heartbeats,
-    Image, MetadataHandle, MetadataIndex, OPERATIONS_SINCE, OtherController, find_other_controller,
+    Image, MetadataHandle, MetadataIndex, OtherController, find_other_controller,
 };
 use thalweg_metrics::HealthMetrics;
 use thalweg_partition::{PartitionTable, UncertainPartitions};
@@ -27,10 +27,6 @@ use crate::server::client_gate::ClientGate;
 /// The interval between two checks on a broker that is alone, and between two inquiries about the
 /// controller.
 const SLOW_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The time in which a controller that answers clears a troubled directory, once the broker no
-/// longer reports it.
-const WITHDRAWAL_MAX: Duration = Duration::from_secs(5);
 
 /// The part of the readiness.
 const HEALTH: &str = "health";
@@ -88,8 +84,6 @@ struct Memory {
     /// The image's index, and since when the disk has been busy with the controller's further
     /// entries.
     behind: Option<(MetadataIndex, Monotonic)>,
-    /// When the broker last had a troubled directory by its own observation.
-    troubled: Monotonic,
 }
 
 impl Monitor {
@@ -101,7 +95,7 @@ impl Monitor {
 
     async fn check_regularly(&self, other_controller: watch::Receiver<Option<OtherController>>) {
         let now = self.clock.now();
-        let mut memory = Memory { confirmed: now, behind: None, troubled: now };
+        let mut memory = Memory { confirmed: now, behind: None };
         let mut diagnosis = Diagnosis::new(self.session_max);
         let mut unready_reason = None;
         loop {
@@ -152,28 +146,13 @@ impl Monitor {
                 .get()
                 .partitions
                 .is_empty(),
-            quarantine: self.quarantine(image, memory, now),
+            quarantine: self.quarantine(image),
         }
     }
 
-    fn quarantine(
-        &self,
-        image: &Image,
-        memory: &mut Memory,
-        now: Monotonic,
-    ) -> Option<UnreadyReason> {
+    fn quarantine(&self, image: &Image) -> Option<UnreadyReason> {
         let known = image.broker(self.vitals.table.me()).filter(|_| image.brokers().len() > 1)?;
-        if image.metadata_version() >= OPERATIONS_SINCE {
-            return known.sickness.map(|sickness| UnreadyReason::Quarantine(Some(sickness)));
-        }
-        // An older version shows a quarantine only as troubled directories that this broker has not
-        // reported recently.
-        if !self.vitals.failing_directories(known).troubled.is_empty() {
-            memory.troubled = now;
-        }
-        let is_imposed =
-            !known.troubled.is_empty() && memory.confirmed.since(memory.troubled) >= WITHDRAWAL_MAX;
-        is_imposed.then_some(UnreadyReason::Quarantine(None))
+        known.sickness.map(UnreadyReason::Quarantine)
     }
 
     fn mark_uncertain(&self, image: &Image, uncertainty: UncertaintyScope, now: Monotonic) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use thalweg_cluster::{
     BrokerUsage, ClusterCall, ClusterReply, ControllerLink, ControllerService, Image,
-    MetadataHandle, MetadataIndex, OPERATIONS_SINCE, ProbeTurns, find_unreachable,
+    MetadataHandle, MetadataIndex, ProbeTurns, find_unreachable,
 };
 use thalweg_partition::PartitionTable;
 use thalweg_runtime::{Clock, PeerTime, run_blocking};
@@ -31,13 +31,10 @@ pub(in crate::server) struct UsageReporter {
 }
 
 impl UsageReporter {
-    /// Runs as long as the broker. Reports only while there are other brokers, and all of them know
-    /// the call.
+    /// Runs as long as the broker. Reports only while there are other brokers.
     pub(in crate::server) async fn run(&self) {
         let mut newest = self.metadata.subscribe();
-        let is_wanted = |image: &Arc<Image>| {
-            image.brokers().len() > 1 && image.metadata_version() >= OPERATIONS_SINCE
-        };
+        let is_wanted = |image: &Arc<Image>| image.brokers().len() > 1;
         let mut schedule = Schedule::default();
         let mut turns = ProbeTurns::new(self.table.me());
         while newest.wait_for(is_wanted).await.is_ok() {

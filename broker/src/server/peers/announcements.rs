@@ -17,7 +17,6 @@ use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use thalweg_cluster::{
     Broker, CallHandler, ClusterCall, ClusterReply, ControllerCallFailure, Endpoint,
-    OPERATIONS_SINCE,
 };
 use thalweg_config::Address;
 use thalweg_protocol::native::Purpose;
@@ -78,7 +77,7 @@ impl Announcer {
     /// broker is registered, the metadata has its addresses; but a fenced broker may get no
     /// metadata until it finds the controller.
     fn recipients(&self, named: HashSet<Address>) -> Vec<Address> {
-        let image = self.links.image().filter(|image| image.metadata_version() >= OPERATIONS_SINCE);
+        let image = self.links.image().filter(|image| !image.is_empty());
         let Some(image) = image else { return Vec::new() };
         let options = &self.links.options;
         let is_registered = image

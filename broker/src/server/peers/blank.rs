@@ -50,12 +50,12 @@ impl PeerLinks {
         &self,
         entries: &[ResolvedEntry],
     ) -> Vec<(String, ListedBroker)> {
-        let PeerCredentials { security, identity } = self.credentials();
+        let PeerCredentials { security, identity, .. } = self.credentials();
         let cluster = ClusterId::NONE;
         let broker = BrokerId::NONE;
         let recovery = 0;
         let identity = PeerIdentity { cluster, broker, recovery, ..identity };
-        let credentials = &PeerCredentials { security, identity };
+        let credentials = &PeerCredentials { security, identity, unmigrated: None };
         let entries =
             entries.iter().zip(&self.options.join).map(|((entry, found), name)| async move {
                 let host = name.host.as_str();
@@ -109,11 +109,7 @@ async fn ask(
         Ok((PeerIdentity { incarnation, .. }, ClusterReply::WithoutCluster(plan))) => {
             ListedBroker::Blank { incarnation, plan }
         }
-        // A broker of the earlier release names no cluster if it has joined its cluster during the
-        // authentication.
-        Ok((PeerIdentity { cluster, broker, .. }, ClusterReply::Controller(view)))
-            if cluster != ClusterId::NONE =>
-        {
+        Ok((PeerIdentity { cluster, broker, .. }, ClusterReply::Controller(view))) => {
             ListedBroker::Member { cluster, broker, last: view.last }
         }
         Ok((_, ClusterReply::Failed(failure))) => ListedBroker::Absent(failure.message),

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use thalweg_cluster::MigrationError;
 use thalweg_protocol::codec::DecodeError;
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{BrokerId, ErrorCode};
@@ -29,8 +30,8 @@ pub(super) enum Failed {
     Distrust(#[from] Distrust),
     #[error(transparent)]
     Version(#[from] NoCommonVersion),
-    #[error("its release does not talk to other brokers ({0}); upgrade it")]
-    OldRelease(String),
+    #[error(transparent)]
+    Release(#[from] MigrationError),
     #[error("{0}")]
     Refused(#[from] ApiError),
     #[error("what answers is no broker: name the port that clients use, not the one for HTTP")]
@@ -56,7 +57,7 @@ impl Failed {
             }
             Self::Distrust(_)
             | Self::Version(_)
-            | Self::OldRelease(_)
+            | Self::Release(MigrationError::OldPeer { .. })
             | Self::Tls(_)
             | Self::KeyFile(_) => self.to_string(),
             Self::Refused(ApiError {
@@ -64,7 +65,9 @@ impl Failed {
                 message,
                 ..
             }) => message.clone(),
-            Self::Io(_)
+            // Before the migration, the other broker may yet be restarted with this release.
+            Self::Release(_)
+            | Self::Io(_)
             | Self::Lookup(_)
             | Self::Decode(_)
             | Self::Refused(_)
@@ -79,7 +82,7 @@ impl Failed {
 
 const fn tls_advice(cause: Cause) -> &'static str {
     match cause {
-        Cause::Closed => "; it is restarting, or its release has no TLS",
+        Cause::Closed => "; it may be restarting",
         Cause::NotTls => {
             "; while some brokers have no certificate, the others need tls.mode = \"optional\"; \
              `thalweg security init --migrate` writes the settings that secure a running cluster"

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_cluster::PeerRelease;
 use thalweg_config::TlsMode;
 use thalweg_protocol::frame::{
     FrameReader, HANDSHAKE_BYTES_MAX, decode_body, decode_response_header, request_frame,
@@ -52,11 +53,12 @@ pub(super) struct Dialed {
 }
 
 impl Dialed {
-    /// The highest metadata version that the broker supports. The releases without TLS name none.
-    pub(super) fn metadata_version(&self) -> Option<u16> {
+    /// The release of the broker, which has answered at `address`.
+    pub(super) fn release(&self, address: SocketAddr) -> PeerRelease {
         let version =
             |feature: &String| feature.strip_prefix(METADATA_VERSION_FEATURE)?.parse().ok();
-        self.response.features.iter().find_map(version)
+        let metadata_version_max = self.response.features.iter().find_map(version);
+        PeerRelease { address: address.to_string(), metadata_version_max }
     }
 }
 
@@ -75,18 +77,13 @@ impl Dialing<'_> {
         };
         match error.cause() {
             Cause::CertificateRequired => self.attempt(config(true)?).await,
-            cause @ (Cause::NotTls | Cause::Closed) if tls.mode() == TlsMode::Optional => {
-                let plain = self.attempt(None).await;
-                // Releases without TLS just close the connection, but later releases respond to
-                // TLS, if only with a refusal. If such a broker has closed the connection, it had
-                // another reason, such as its restart.
-                let may_have_tls = match &plain {
-                    Ok(dialed) => cause == Cause::Closed && dialed.metadata_version().is_some(),
-                    Err(Failed::Refused(refusal)) => refusal.code == ErrorCode::TlsRequired,
-                    Err(_) => false,
-                };
-                if may_have_tls { Err(error.into()) } else { plain }
-            }
+            // A closed connection proves nothing: a broker without TLS responds with a refusal.
+            Cause::NotTls if tls.mode() == TlsMode::Optional => match self.attempt(None).await {
+                Err(Failed::Refused(refusal)) if refusal.code == ErrorCode::TlsRequired => {
+                    Err(error.into())
+                }
+                plain => plain,
+            },
             _ => Err(error.into()),
         }
     }
@@ -149,10 +146,6 @@ impl FirstCalls {
         };
         self.stream.write_all(&PREFACE).await?;
         self.send(&request).await.map_err(|failed| match failed {
-            // A release without support for several brokers cannot decode the purpose.
-            Failed::Refused(error) if error.code == ErrorCode::MalformedRequest => {
-                Failed::OldRelease(error.message)
-            }
             // Unless TLS has failed, the first bytes are no valid frame length: another protocol
             // has responded.
             Failed::Io(error) if error.kind() == io::ErrorKind::InvalidData => {

@@ -84,7 +84,7 @@ fn credentials(security: &PeerSecurity, image: &Image, caller: BrokerId) -> Peer
         incarnation: uuid::Uuid::new_v4().as_u64_pair().0,
         recovery: image.recovery(),
     };
-    PeerCredentials { security: security.clone(), identity }
+    PeerCredentials { security: security.clone(), identity, unmigrated: image.unmigrated_version() }
 }
 
 async fn ask(

@@ -137,9 +137,13 @@ impl PeerLinks {
 
     pub(super) fn credentials(&self) -> PeerCredentials {
         let identity = *self.identity.locked();
-        let recovery = self.images.get().map_or(0, |images| images.borrow().recovery());
+        let image = self.image();
+        let recovery = image.as_ref().map_or(0, |image| image.recovery());
+        // The copy of a new broker passes through all former versions of its cluster.
+        let own_image = image.filter(|image| image.broker(identity.broker).is_some());
+        let unmigrated = own_image.and_then(|image| image.unmigrated_version());
         let identity = PeerIdentity { recovery, ..identity };
-        PeerCredentials { security: self.options.security.clone(), identity }
+        PeerCredentials { security: self.options.security.clone(), identity, unmigrated }
     }
 
     /// The newest metadata, if this broker has any.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use thalweg_cluster::check_peer;
 use thalweg_protocol::native::Purpose;
 use thalweg_protocol::{BrokerId, ErrorCode};
 use thalweg_runtime::transport::PeerError;
@@ -50,6 +51,8 @@ impl Candidate {
 pub(super) struct PeerCredentials {
     pub(super) security: PeerSecurity,
     pub(super) identity: PeerIdentity,
+    /// The version of this broker's metadata, if it is a member and awaits the migration.
+    pub(super) unmigrated: Option<u16>,
 }
 
 /// The address of a candidate, and why it failed.
@@ -140,7 +143,6 @@ impl Opening<'_> {
         if identity.incarnation == credentials.identity.incarnation {
             return Err(Failed::Itself);
         }
-        // Earlier releases do not refuse a caller that expects another broker.
         if candidate.broker.is_some_and(|expected| expected != identity.broker) {
             return Err(Failed::OtherBroker(identity.broker));
         }
@@ -160,9 +162,10 @@ impl Opening<'_> {
         dialing: Dialing<'_>,
         expected: Option<BrokerId>,
     ) -> Result<(Dialed, PeerIdentity), Failed> {
-        let PeerCredentials { security, identity } = self.credentials;
+        let PeerCredentials { security, identity, unmigrated } = self.credentials;
         let secrets = security.secrets();
         let mut dialed = dialing.dial().await?;
+        check_peer(*unmigrated, &dialed.release(dialing.address))?;
         PeerVersions::common(&dialed.response.apis)?;
         let mut offered: Vec<_> = secrets.iter().rev().collect();
         offered

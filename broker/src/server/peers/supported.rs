@@ -1,62 +1,66 @@
-//! Finds the metadata versions that the brokers of the `join` list support, before they have a
-//! cluster to register with.
+//! Finds the metadata versions that other brokers support, before this broker registers.
 //!
-//! A broker names its highest version as a feature in its response to the handshake. Earlier
-//! releases name none.
+//! A broker names its highest version as a feature in its response to the handshake, which it sends
+//! from the moment when it listens.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use thalweg_cluster::{METADATA_VERSION, QUORUM_SINCE};
+use thalweg_cluster::{METADATA_VERSION, METADATA_VERSION_MIN, PeerRelease};
 use thalweg_config::Address;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::Purpose;
 use tokio::time::Instant;
 
-use super::failed::Failed;
 use super::first_calls::Dialing;
 use super::resolver::resolve;
 use super::security::PeerSecurity;
 
-/// The time for the brokers to answer. They have just answered another call, so they rarely need
-/// more than a round trip.
+/// The time for the brokers to answer. They rarely need more than a round trip.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 
 /// The highest version that this broker and all listed brokers support. A broker that does not
-/// answer counts as one of an earlier release, because the version can be raised later, but never
+/// answer counts as one of the previous release, because the version can be raised later, but never
 /// lowered.
 pub(in crate::server) async fn metadata_version_of_all(
     listed: &[Address],
     security: &PeerSecurity,
 ) -> u16 {
-    let deadline = Instant::now() + ANSWER_MAX;
-    let versions =
-        join_all(listed.iter().map(|address| supported_at(address, security, deadline))).await;
-    for (address, _) in listed.iter().zip(&versions).filter(|(_, version)| version.is_none()) {
-        tracing::warn!(
-            %address,
-            "a broker has not named its metadata version, so the cluster starts with version {QUORUM_SINCE}; \
-             `thalweg cluster upgrade` raises it"
-        );
+    let answers = join_all(listed.iter().map(|address| releases_of(address, security))).await;
+    let mut version = METADATA_VERSION;
+    for (address, peers) in listed.iter().zip(answers) {
+        let supported = peers.iter().map(|peer| peer.metadata_version_max).min().flatten();
+        if supported.is_none() {
+            tracing::warn!(
+                %address,
+                "a broker has not named its metadata version, so the cluster starts with version {METADATA_VERSION_MIN}; \
+                 `thalweg cluster upgrade` raises it"
+            );
+        }
+        version = version.min(supported.unwrap_or(METADATA_VERSION_MIN));
     }
-    versions.into_iter().map(|it| it.unwrap_or(QUORUM_SINCE)).fold(METADATA_VERSION, u16::min)
+    version.max(METADATA_VERSION_MIN)
 }
 
-/// The lowest version among the brokers that answer at the addresses of one name.
-async fn supported_at(
-    address: &Address,
+/// The brokers that answer at these addresses.
+pub(in crate::server) async fn releases_at(
+    addresses: &[Address],
     security: &PeerSecurity,
-    deadline: Instant,
-) -> Option<u16> {
-    let addresses = resolve(&address.host, address.port, deadline).await.ok()?;
-    let host = address.host.as_str();
+) -> Vec<PeerRelease> {
+    join_all(addresses.iter().map(|address| releases_of(address, security))).await.concat()
+}
+
+/// The brokers that answer at the addresses of one name.
+async fn releases_of(name: &Address, security: &PeerSecurity) -> Vec<PeerRelease> {
+    let deadline = Instant::now() + ANSWER_MAX;
+    let addresses = resolve(&name.host, name.port, deadline).await.unwrap_or_default();
+    let host = name.host.as_str();
     let tls = security.tls.as_ref();
     let purpose = Purpose::Joining;
     let caller = BrokerId::NONE;
-    let ask = |address| ask(Dialing { host, address, tls, purpose, caller, deadline });
-    join_all(addresses.into_iter().map(ask)).await.into_iter().flatten().min()
-}
-
-async fn ask(dialing: Dialing<'_>) -> Result<u16, Failed> {
-    Ok(dialing.dial().await?.metadata_version().unwrap_or(QUORUM_SINCE))
+    let ask = |address| async move {
+        let dialed = Dialing { host, address, tls, purpose, caller, deadline }.dial().await;
+        dialed.ok().map(|dialed| dialed.release(address))
+    };
+    join_all(addresses.into_iter().map(ask)).await.into_iter().flatten().collect()
 }

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use thalweg_cluster::{DEFAULTS_SINCE, MetadataError, MetadataHandle, request};
+use thalweg_cluster::{MetadataError, MetadataHandle, request};
 use thalweg_config::Defaults;
 use thalweg_protocol::{BrokerEpoch, BrokerId};
 use thalweg_runtime::Outage;
@@ -24,8 +24,8 @@ struct Reporter {
 }
 
 impl BrokerParts {
-    /// Tries the report before the logs are opened. If the controller does not answer, or the
-    /// metadata version is too low, a task makes the report later.
+    /// Tries the report before the logs are opened. If the controller does not answer, a task
+    /// makes the report later.
     pub(super) fn report_defaults(&self) {
         let reporter = Reporter {
             broker: self.membership.broker,
@@ -54,11 +54,6 @@ impl Reporter {
     }
 
     async fn report_when_possible(self) {
-        let mut images = self.metadata.subscribe();
-        // The channel closes only when the broker shuts down.
-        if images.wait_for(|image| image.metadata_version() >= DEFAULTS_SINCE).await.is_err() {
-            return;
-        }
         let outage = Outage::default();
         while let Err(error) = self.report().await {
             thalweg_runtime::warn_or_debug!(outage.failed(), %error, "cannot report the defaults for topics; trying again");

@@ -6,7 +6,8 @@ use std::path::PathBuf;
 
 use thalweg_auth::AuthError;
 use thalweg_cluster::{
-    FormingError, IdentityError, JoinError, MetadataError, MetadataLogError, QuorumError,
+    FormingError, IdentityError, JoinError, MetadataError, MetadataLogError, MigrationError,
+    QuorumError,
 };
 use thalweg_config::Address;
 use thalweg_storage::OpenDirError;
@@ -67,6 +68,8 @@ pub enum StartError {
     /// The log directories and the metadata belong to different brokers or clusters.
     #[error(transparent)]
     Identity(#[from] IdentityError),
+    #[error(transparent)]
+    Migration(#[from] MigrationError),
     #[error("cannot register this broker: {0}")]
     Register(#[from] MetadataError),
     #[error("tiering.{option}: {problem}")]
@@ -90,7 +93,13 @@ pub enum StartError {
 impl StartError {
     /// Whether the settings lack a decision, so that another start with them would fail, too.
     pub const fn needs_decision(&self) -> bool {
-        matches!(self, Self::OpenByOmission(_) | Self::NoVolume(_) | Self::DefaultInSeconds(_))
+        matches!(
+            self,
+            Self::OpenByOmission(_)
+                | Self::NoVolume(_)
+                | Self::DefaultInSeconds(_)
+                | Self::Migration(_)
+        )
     }
 
     /// Whether another process uses one of the ports or folders, so that the broker could start

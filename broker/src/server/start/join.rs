@@ -87,6 +87,7 @@ impl Joining<'_> {
         log.count_replay_failures(self.listening.metrics.broker.metadata_replay_failures.clone());
         let image = log.image();
         check_mode(&self.listening.config, &image)?;
+        self.listening.control.block_on(self.listening.wait_until_migratable(&image))?;
         note_opening(self.fs.as_ref(), &folder, &self.listening.config)?;
         let broker = self.known_broker(&image);
         let found = StateAtStart {

@@ -156,33 +156,20 @@ impl LogDir {
         self.last_appends.replace_partitions(self, rows)
     }
 
-    /// Lets the logs store their times of appends, and send them to followers. Releases up to 0.4.0
-    /// would truncate a log and keep its stored times.
-    pub fn allow_append_times(&self) {
-        self.keeps_append_times.store(true, Ordering::Relaxed);
-    }
-
-    pub(crate) fn keeps_append_times(&self) -> bool {
-        self.keeps_append_times.load(Ordering::Relaxed)
-    }
-
     /// The stored times of a log's appends, oldest first.
     pub fn append_times(&self, partition: TopicPartition) -> Vec<AppendTime> {
         let rows = self.append_times.of(partition).into_iter();
         rows.map(|(end, ms)| AppendTime { end, time: TimestampMs::new(ms) }).collect()
     }
 
-    /// Writes the times of appends if that is allowed, and if they changed. Each of the directory's
-    /// `logs` keeps its newest times, up to an equal share of the file. As for the recovery points,
-    /// `times` must read the current values while it is iterated.
+    /// Writes the times of appends if they changed. Each of the directory's `logs` keeps its newest
+    /// times, up to an equal share of the file. As for the recovery points, `times` must read the
+    /// current values while it is iterated.
     pub fn write_append_times(
         &self,
         logs: usize,
         times: impl IntoIterator<Item = (TopicPartition, Vec<AppendTime>)>,
     ) -> Result<(), CheckpointError> {
-        if !self.keeps_append_times() {
-            return Ok(());
-        }
         let share = APPEND_TIMES_MAX / logs.max(1);
         let rows = times.into_iter().map(|(partition, entries)| {
             let newest = entries.into_iter().rev().take(share);
@@ -236,12 +223,6 @@ impl LogDir {
         self.lost_frames.forget(Some(self), partitions)?;
         self.append_times.forget(None, partitions)?;
         self.last_appends.forget(None, partitions)
-    }
-
-    /// Lets changed rows be appended to large checkpoints. From then until a clean stop, releases
-    /// up to 0.3.0 take these files for damaged.
-    pub fn allow_appended_checkpoints(&self) {
-        self.appends_checkpoints.store(true, Ordering::Relaxed);
     }
 
     /// Writes a checkpoint of this directory. On a full disk, uses the reserve. Any other error
@@ -329,7 +310,7 @@ impl CheckpointWriter for LogDir {
     }
 
     fn append(&self, file: &Path, length: u64, bytes: &[u8]) -> bool {
-        if self.is_offline() || !self.appends_checkpoints.load(Ordering::Relaxed) {
+        if self.is_offline() || self.is_replaying {
             return false;
         }
         // A file that was removed or shortened meanwhile is written again from memory.

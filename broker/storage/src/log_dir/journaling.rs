@@ -52,8 +52,7 @@ impl LogDir {
         &self.journal
     }
 
-    /// Lets [`maintain_journal`](Self::maintain_journal) create a journal. From then until a clean
-    /// stop, earlier releases refuse the directory.
+    /// Lets [`maintain_journal`](Self::maintain_journal) create a journal.
     pub fn allow_journal(&self, limits: JournalLimits) {
         self.journal.set_limits(limits);
     }

@@ -85,14 +85,15 @@ pub struct LogDir {
     pub(super) shared_syncs: AtomicU64,
     /// The logs that the next checkpoint visits.
     pub(super) changed_logs: Mutex<BTreeSet<TopicPartition>>,
-    pub(super) appends_checkpoints: AtomicBool,
+    /// The replay of the journal replaces checkpoints instead of amending them. It comes before
+    /// the migration of old data, whose release may have to start again.
+    pub(super) is_replaying: bool,
     pub(super) recovery_points: Points,
     pub(super) synced_ends: Points,
     pub(super) log_starts: Points,
     pub(super) high_watermarks: Points,
     pub(super) last_appends: Points,
     pub(super) append_times: Points,
-    pub(super) keeps_append_times: AtomicBool,
     /// Logs for which the controller does not know of a lost frame of the journal.
     pub(super) lost_frames: Points,
     /// See [`incoming`](Self::incoming).
@@ -160,7 +161,6 @@ impl LogDir {
             )?,
             last_appends: Points::load_or_none(&*fs, path, RowKind::LastAppend, &mut ignored)?,
             append_times: Points::load_or_none(&*fs, path, RowKind::AppendTime, &mut ignored)?,
-            keeps_append_times: AtomicBool::new(false),
             synced_ends: Points::load_or_none(&*fs, path, RowKind::SyncedEnd, &mut ignored)?,
             metadata: MetadataWitness::load(&*fs, path, &mut ignored)?,
             lost_frames,
@@ -168,7 +168,7 @@ impl LogDir {
             is_draining: AtomicBool::new(fs.exists(&path.join(DRAINING_FILE))),
             changed_logs: Mutex::default(),
             shared_syncs: AtomicU64::new(0),
-            appends_checkpoints: AtomicBool::new(false),
+            is_replaying: true,
             journal: Journal::new(JournalFiles::new(&fs, path)),
             journal_report: None,
             path: path.to_owned(),
@@ -197,6 +197,7 @@ impl LogDir {
             fs,
         };
         dir.journal_report = dir.replay_journal(run_jobs)?;
+        dir.is_replaying = false;
         dir.claim(owner)?;
         dir.reserve.fill(&*dir.fs);
         dir.check_space();

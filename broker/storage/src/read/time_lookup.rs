@@ -206,9 +206,6 @@ impl LogReader {
 
     /// The times that a follower gets with the records at `offsets`.
     pub fn append_times(&self, offsets: &Range<Offset>) -> Vec<AppendTime> {
-        if !self.dir().keeps_append_times() {
-            return Vec::new();
-        }
         self.shared.times.by_offset.locked().covering(offsets)
     }
 

@@ -309,16 +309,13 @@ fn golden_files_are_reproduced() {
 }
 
 #[test]
-fn append_times_are_written_once_they_are_allowed() {
+fn append_times_are_written_and_read() {
     let golden = include_bytes!("../golden/ages/append-times.checkpoint");
     let times = [(4000, 1_700_000_000_000), (4700, 1_700_000_060_000)]
         .map(|(end, ms)| AppendTime { end: Offset::new(end), time: TimestampMs::new(ms) });
     let path = Path::new(DIR).join("append-times.checkpoint");
     let disk = load("v3");
     let dir = open(&disk);
-    dir.write_append_times(1, [(partition(0), times.to_vec())]).unwrap();
-    assert!(disk.read_small(&path, 1 << 20).is_err());
-    dir.allow_append_times();
     dir.write_append_times(1, [(partition(0), times.to_vec())]).unwrap();
     assert_eq!(disk.read_small(&path, 1 << 20).unwrap(), golden);
 

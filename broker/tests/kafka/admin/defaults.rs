@@ -129,14 +129,6 @@ async fn cluster_decides_whether_clients_create_topics() {
 }
 
 #[tokio::test]
-async fn only_throttles_change_below_version_5() {
-    let fixture = Fixture::start_with(|config| config.initial_metadata_version = Some(4));
-    let client = &mut KafkaClient::connect(&fixture).await;
-    assert_eq!(replace(client, "log.retention.ms", "1").await, ErrorCode::UNSUPPORTED_VERSION);
-    assert_eq!(replace(client, "follower.replication.throttled.rate", "1").await, ErrorCode::NONE);
-}
-
-#[tokio::test]
 async fn replacement_must_name_a_default_that_keeps_more() {
     let (_fixture, mut client) = start_connected().await;
     let client = &mut client;

@@ -1,22 +1,16 @@
-//! `kafka-features`, and the other tools before an upgrade.
+//! `kafka-features`.
 
-use thalweg_cluster::METADATA_VERSION;
+use thalweg_cluster::{METADATA_VERSION, METADATA_VERSION_MIN};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::update_features::{FeatureUpdate, UpdateFeaturesRequest};
-use thalweg_test::internal::one_broker::{Fixture, create};
+use thalweg_test::internal::one_broker::Fixture;
 
-use super::throttles::{FOLLOWER, alter};
 use crate::kafka::client::KafkaClient;
 
 const FEATURE: &str = "thalweg.version";
+const OLDEST: i16 = METADATA_VERSION_MIN.cast_signed();
 const NEWEST: i16 = METADATA_VERSION.cast_signed();
-
-async fn start_at_version_3() -> (Fixture, KafkaClient) {
-    let fixture = Fixture::start_with(|config| config.initial_metadata_version = Some(3));
-    let client = KafkaClient::connect(&fixture).await;
-    (fixture, client)
-}
 
 /// The highest supported level, and the level of the cluster.
 async fn levels(client: &mut KafkaClient) -> (i16, i16) {
@@ -42,36 +36,25 @@ fn update(levels: &[(&str, i16)]) -> UpdateFeaturesRequest {
 
 #[tokio::test]
 async fn feature_raises_the_metadata_version() {
-    let (_fixture, mut client) = start_at_version_3().await;
+    let fixture =
+        Fixture::start_with(|config| config.initial_metadata_version = Some(METADATA_VERSION_MIN));
+    let mut client = KafkaClient::connect(&fixture).await;
     let invalid: [&[_]; 3] =
-        [&[(FEATURE, 2)], &[(FEATURE, NEWEST + 1)], &[(FEATURE, NEWEST), ("other", 5)]];
+        [&[(FEATURE, OLDEST - 1)], &[(FEATURE, NEWEST + 1)], &[(FEATURE, NEWEST), ("other", 5)]];
     for levels in invalid {
         let response = client.call(1, &update(levels)).await;
         let codes = (response.error_code, response.results[0].error_code);
         assert_eq!(codes, (ErrorCode::INVALID_UPDATE_VERSION, ErrorCode::INVALID_UPDATE_VERSION));
     }
     let dry_run = UpdateFeaturesRequest { validate_only: true, ..update(&[(FEATURE, NEWEST)]) };
-    for request in [dry_run, update(&[(FEATURE, 3)]), update(&[])] {
+    for request in [dry_run, update(&[(FEATURE, OLDEST)]), update(&[])] {
         assert_eq!(client.call(2, &request).await.error_code, ErrorCode::NONE);
     }
-    assert_eq!(levels(&mut client).await, (NEWEST, 3));
-
-    assert_eq!(client.call(2, &update(&[(FEATURE, 4)])).await.error_code, ErrorCode::NONE);
-    assert_eq!(levels(&mut client).await, (NEWEST, 4));
+    assert_eq!(levels(&mut client).await, (NEWEST, OLDEST));
 
     for version in 0..=2 {
         let response = client.call(version, &update(&[(FEATURE, NEWEST)])).await;
         assert_eq!(response.error_code, ErrorCode::NONE);
         assert_eq!(levels(&mut client).await, (NEWEST, NEWEST));
     }
-}
-
-#[tokio::test]
-async fn moves_and_throttles_wait_for_the_upgrade() {
-    let (fixture, mut client) = start_at_version_3().await;
-    create(&fixture.client(), "events", 1, &[]).await;
-    assert_eq!(client.reassign("events", &[Some(&[1])]).await, [ErrorCode::UNSUPPORTED_VERSION]);
-    let code = alter(&mut client, "1", FOLLOWER, Some("1000")).await;
-    assert_eq!(code, ErrorCode::UNSUPPORTED_VERSION);
-    assert_eq!(alter(&mut client, "1", FOLLOWER, None).await, ErrorCode::NONE);
 }

@@ -57,20 +57,6 @@ async fn producer_finds_feature_and_coordinator() {
     }
 }
 
-#[tokio::test]
-async fn transactions_wait_for_the_upgrade() {
-    let fixture = start_with(|config| config.initial_metadata_version = Some(3)).await;
-    let mut producer = RawProducer::connect(&fixture, "p", TV1).await;
-    assert_eq!(feature(&mut producer.client).await, None);
-    assert_eq!(producer.init().await, ErrorCode::UNSUPPORTED_VERSION);
-    // librdkafka, which sends version 2, gives up only after an authorization error.
-    for (version, expected) in [(2, 53), (3, 35), (5, 35)] {
-        let (code, _, message) = find(&mut producer.client, version, 1).await;
-        assert_eq!(code.get(), expected, "version {version}");
-        assert!(message.contains("metadata version 4"), "{message}");
-    }
-}
-
 /// Each listed id with its state.
 async fn list(client: &mut KafkaClient, request: ListTransactionsRequest) -> Vec<String> {
     let response = client.call(2, &request).await;

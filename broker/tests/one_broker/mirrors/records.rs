@@ -186,14 +186,6 @@ async fn settings_cannot_end_a_mirror() {
 }
 
 #[tokio::test]
-async fn mirrors_are_refused_before_the_upgrade() {
-    let fixture = Fixture::start_with(|config| config.initial_metadata_version = Some(4));
-    let refusal = fixture.client().admin().create_topic(mirror()).await.unwrap_err();
-    assert_eq!(refusal.code(), Some(ErrorCode::InvalidConfig));
-    assert!(refusal.to_string().contains("needs metadata version 5"), "{refusal}");
-}
-
-#[tokio::test]
 async fn queue_reads_a_promoted_mirror_from_the_store() {
     let store = tempfile::tempdir().unwrap();
     let fixture = Fixture::start_with(|config| {

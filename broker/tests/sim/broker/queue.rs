@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use thalweg_cluster::{MAINTENANCE_SINCE, MetadataIndex, SHARING_SINCE, WITNESSES_SINCE};
+use thalweg_cluster::MetadataIndex;
 use thalweg_config::GroupSettings;
 use thalweg_groups::{QueueCall, QueueReply, QueueStep, ShardResponse, StepOutcome, shard_of};
 use thalweg_partition::{AwaitedCommit, Commit, PartitionError};
@@ -167,9 +167,7 @@ impl QueueDriver {
             wall: broker.machine_wall,
             settings: &settings,
             settings_confirmed: broker.metadata_confirmed,
-            has_summaries: image.metadata_version() >= WITNESSES_SINCE,
-            has_generations: image.metadata_version() >= MAINTENANCE_SINCE,
-            lends_members: image.metadata_version() >= SHARING_SINCE && image.brokers().len() > 1,
+            lends_members: image.brokers().len() > 1,
             limits,
             logs: &logs,
         };

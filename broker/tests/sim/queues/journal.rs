@@ -105,7 +105,7 @@ fn decode(
             offset,
             attempt,
             leader_epoch,
-            generation: *generation,
+            generation: Some(*generation),
         })
     });
     let batches = BatchReader::new(records.clone());

@@ -211,13 +211,6 @@ codes! {
          are unknown to later backups and standbys",
         "; make the objects readable first";
 
-    /// Below metadata version 6, a cluster cannot keep the outcomes of such transactions.
-    OPEN_TRANSACTIONS = "open-transactions", Lost, Refuse,
-        "the store's objects end within transactions", UPGRADE;
-
-    POSSIBLE_TRANSACTIONS = "possible-transactions", Unknown, RefuseUnlessAccepted,
-        "the objects may end within transactions", UPGRADE;
-
     /// A topic gets a setting from the catalog. A changed `cleanup.policy` does not undo the
     /// compactions of a drill: take over with a new cluster instead.
     CHANGED_SETTING = "changed-setting", Harmless, Warn,
@@ -247,6 +240,3 @@ codes! {
 
 const RESET: &str = ". A group that has read replaced records skips the new records; in that case, \
     stop its members, and run {resets}";
-
-const UPGRADE: &str = "; to keep their outcomes in later backups and standbys, run `thalweg \
-    cluster upgrade` before the attach";

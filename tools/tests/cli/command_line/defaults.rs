@@ -98,20 +98,18 @@ fn topics_of_a_queue_inherit_from_the_trash() {
 
 #[test]
 fn check_and_status_name_brokers_that_differ() {
-    for (version, effect) in [(4, "each broker uses its own value"), (5, "All brokers use")] {
-        let folder = tempfile::tempdir().unwrap();
-        let version = format!("initial_metadata_version={version}");
-        let first = Broker::start_set(&folder.path().join("first"), &[&version], &[]);
-        good(&first, "topic create events");
-        let settings = [&format!("join={}", first.address), "topic_defaults.retention.ms=2s"];
-        let _second = Broker::start_set(&folder.path().join("second"), &settings, &[]);
-        let difference =
-            "topic_defaults.retention.ms: \"2000\" on broker 2; \"604800000\" on broker 1";
-        for command in ["cluster check --wait", "cluster status", "cluster status --output json"] {
-            until_blocking("the difference is named", || {
-                let output = good(&first, command).replace("\\\"", "\"");
-                (output.contains(difference) && output.contains(effect)).then_some(()).ok_or(output)
-            });
-        }
+    let folder = tempfile::tempdir().unwrap();
+    let first = Broker::start(&folder.path().join("first"));
+    good(&first, "topic create events");
+    let settings = [&format!("join={}", first.address), "topic_defaults.retention.ms=2s"];
+    let _second = Broker::start_set(&folder.path().join("second"), &settings, &[]);
+    let difference = "topic_defaults.retention.ms: \"2000\" on broker 2; \"604800000\" on broker 1";
+    for command in ["cluster check --wait", "cluster status", "cluster status --output json"] {
+        until_blocking("the difference is named", || {
+            let output = good(&first, command).replace("\\\"", "\"");
+            (output.contains(difference) && output.contains("All brokers use"))
+                .then_some(())
+                .ok_or(output)
+        });
     }
 }

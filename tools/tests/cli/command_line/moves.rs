@@ -112,36 +112,6 @@ fn plans_are_read_as_people_save_them() {
 }
 
 #[test]
-fn moves_need_metadata_version_4() {
-    let folder = tempfile::tempdir().unwrap();
-    let broker = Broker::start_set(
-        &folder.path().join("data"),
-        &["initial_metadata_version=3", "initial_balance=on"],
-        &[],
-    );
-    good(&broker, "topic create events");
-    for line in [
-        "cluster move events --to 1",
-        "cluster drain 1",
-        "cluster set",
-        "topic alter events -r auto",
-    ] {
-        fails(&broker, line, 1, &["needs metadata version 4", "thalweg cluster upgrade"]);
-    }
-    assert!(good(&broker, "topic alter events -r 1").contains("has 1 replica now"));
-    let elected = broker.run(&words("cluster elect events:0 --leader 1")).good();
-    assert!(!elected.stderr.contains("pinned"), "{elected:?}");
-    assert!(good(&broker, "cluster moves --wait").contains("thalweg cluster upgrade"));
-    assert_eq!(json(&broker, "cluster status")["balance"], Value::Null);
-
-    good(&broker, "cluster upgrade");
-    assert_eq!(json(&broker, "cluster status")["balance"], "heal");
-    assert_eq!(json(&broker, "topic describe events")["automatic_factor"], false);
-    good(&broker, "topic alter events -r auto");
-    assert_eq!(json(&broker, "topic describe events")["automatic_factor"], true);
-}
-
-#[test]
 #[ignore = "slow: runs real processes"]
 fn partitions_are_moved_pinned_and_unpinned() {
     let (_folder, first, second) = two_brokers();

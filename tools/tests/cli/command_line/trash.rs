@@ -208,21 +208,6 @@ fn merge_announces_its_repeats_and_has_a_dry_run() {
 }
 
 #[test]
-fn upgrade_says_how_to_switch_the_trash_on() {
-    let folder = tempfile::tempdir().unwrap();
-    let settings = ["initial_metadata_version=6"];
-    let broker = Broker::start_set(&folder.path().join("data"), &settings, &[]);
-    run(&broker, "topic create orders --partitions 1").good();
-    let outlook = || run(&broker, "topic delete orders --dry-run").good().stderr;
-    assert!(outlook().contains("is final"));
-    let upgraded = run(&broker, "cluster upgrade").good();
-    assert!(outlook().contains("is final"));
-    let command = upgraded.stderr.split('`').nth(1).expect("a command");
-    run(&broker, command.strip_prefix("thalweg ").unwrap()).good();
-    assert!(outlook().contains("can be undone until"));
-}
-
-#[test]
 fn owner_of_a_topic_may_purge_but_not_restore_it() {
     let secured = Secured::start();
     secured.run("topic create orders secrets --partitions 1").good();

@@ -150,18 +150,6 @@ fn drill_reports_the_damage_that_local_retention_finds() {
 }
 
 #[test]
-fn disk_keeps_a_damaged_block_without_suspicions() {
-    let site = Site::new();
-    let broker = damaged_original(&site, &["initial_metadata_version=5", "upgrade_delay_ms=1d"]);
-    run(&broker, EXPIRE).good();
-    await_status(&broker, "are damaged or missing");
-    await_offset(&broker, "local_start", 0);
-    run(&broker, "cluster upgrade").good();
-    await_offset(&broker, "local_start", 1);
-    assert_eq!(run(&broker, "consume history").good().stdout, "needle\n");
-}
-
-#[test]
 fn verify_names_all_damaged_blocks_of_an_object() {
     let site = Site::new();
     let broker = site.broker("data");

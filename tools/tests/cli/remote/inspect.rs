@@ -69,7 +69,7 @@ fn upgrade_warns_that_the_store_has_no_way_back() {
     let site = Site::new();
     let url = format!("tiering.url=file://{}", site.path("store").display());
     let broker =
-        site.broker_with("data", &[&url, "initial_metadata_version=5", "upgrade_delay_ms=1d"]);
+        site.broker_with("data", &[&url, "initial_metadata_version=8", "upgrade_delay_ms=1d"]);
     let warns = |line: &str| run(&broker, line).good().stderr.contains(WARNING);
     assert!(!warns("cluster upgrade --dry-run"));
     run(&broker, CREATE).good();

@@ -83,10 +83,13 @@ fn every_line_for_replacing_works() {
 #[test]
 #[ignore = "slow: runs real processes"]
 fn every_line_for_upgrading_works() {
-    let mut script = ShellScript::with_brokers(3, "--set initial_metadata_version=3");
-    script.add_page("docs/operating/upgrading.md", "upgrading", &["cluster upgrade", "balance=on"]);
+    let mut script = ShellScript::with_brokers(3, "--set initial_metadata_version=8");
+    script.add_page(
+        "docs/operating/upgrading.md",
+        "upgrading",
+        &["cluster upgrade", "share_disks=true"],
+    );
     let printed = finish(script);
-    assert!(printed.by("thalweg cluster set").contains("heal"), "{printed:#?}");
     assert_eq!(printed.json(STATUS)["metadata_version"], json!(9), "{printed:#?}");
     check_members(&printed, &[1, 2, 3]);
 }

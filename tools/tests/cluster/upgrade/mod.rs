@@ -1,10 +1,10 @@
-//! Brokers of the earlier release and of this build run in one cluster, and can be downgraded until
-//! the metadata version is raised.
+//! Brokers of the previous release and of this build run in one cluster, and can be downgraded
+//! until the metadata version is raised. Older metadata is migrated.
 //!
-//! The tests with the earlier release are ignored, because they need its binary in `OLD_THALWEG`.
-//! `make upgrade-test` builds each earlier release and runs them with it.
+//! The tests with the previous release are ignored, because they need its binary in `OLD_THALWEG`.
+//! `make upgrade-test` builds it and runs them.
 
-mod full_disks;
+mod migration;
 mod queues;
 mod raising;
 mod retention;
@@ -17,12 +17,13 @@ mod tiering;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::LazyLock;
 
-use thalweg_cluster::{OPERATIONS_SINCE, QUORUM_SINCE};
-use thalweg_harness::{Broker, Ran, program, until};
+use thalweg_harness::{Ran, program, until};
 
 use super::brokers::{BROKERS, Cluster, in_sync, voters};
+
+/// The metadata version of the previous release.
+const OLD_VERSION: u16 = thalweg_cluster::METADATA_VERSION_MIN;
 
 /// The metadata version of this build.
 const NEW_VERSION: u16 = thalweg_cluster::METADATA_VERSION;
@@ -53,28 +54,6 @@ fn serve(mut command: Command, data: &Path, listen: &str, options: &[&str]) -> C
 /// The command for a broker of the earlier release.
 fn old(data: &Path, options: &[&str]) -> Command {
     serve(program(&old_program()), data, "127.0.0.1:0", options)
-}
-
-/// The metadata version of the earlier release, as one of its brokers reports it.
-fn old_version() -> u16 {
-    static VERSION: LazyLock<u16> = LazyLock::new(|| {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
-        let status = Broker::spawn(&mut old(&data, &[]), &data).run(STATUS).good().json();
-        // Release 0.1.0 does not report its version.
-        status["metadata_version"].as_u64().map_or(QUORUM_SINCE, |it| u16::try_from(it).unwrap())
-    });
-    *VERSION
-}
-
-/// Whether this build has a metadata version that the earlier release refuses.
-fn has_new_version() -> bool {
-    old_version() < NEW_VERSION
-}
-
-/// Whether the earlier release has moves, transactions and the journal.
-fn old_has_operations() -> bool {
-    old_version() >= OPERATIONS_SINCE
 }
 
 /// The metadata version in the output of [`STATUS`].

@@ -1,40 +1,24 @@
-//! A queue keeps its locks through an upgrade. Below metadata version 5 it is refused, and starts
-//! after the version is raised.
+//! A queue keeps its locks through an upgrade.
 
 use std::time::Duration;
 
 use thalweg_client::{
-    Acknowledgement, Client, CommitOffset, Delivery, ErrorCode, NewQueue, NewTopic, Queue, Record,
-    Verdict,
+    Acknowledgement, Client, CommitOffset, Delivery, NewQueue, NewTopic, Queue, Record, Verdict,
 };
-use thalweg_cluster::{QUEUES_SINCE, WITNESSES_SINCE};
-use thalweg_harness::{DEADLINE, program, run, thalweg, until_async};
+use thalweg_harness::{DEADLINE, program, run, until_async};
 
-use super::{old_program, old_version, raise_version, restart};
+use super::{old_program, raise_version, restart};
 use crate::cluster::brokers::{BROKERS, Cluster, in_sync, voters};
 
 const TOPIC: &str = "jobs";
 const TOPICS: [&str; 2] = [TOPIC, "__consumer_offsets"];
 const GROUP: &str = "mailers";
 
-fn plain_queue() -> NewQueue {
-    NewQueue::new(GROUP).topic(TOPIC)
-}
-
 fn ordered_queue() -> NewQueue {
-    plain_queue()
+    NewQueue::new(GROUP)
+        .topic(TOPIC)
         .setting("share.ordering", "key")
         .setting("share.record.lock.duration.ms", "600000")
-}
-
-/// The settings and the kind of the group are separate records, and each must be refused.
-async fn assert_refused(client: &Client) {
-    for queue in [plain_queue(), ordered_queue()] {
-        let error = client.admin().create_queue(queue).await.unwrap_err();
-        assert!(error.to_string().contains("thalweg cluster upgrade"), "{error}");
-    }
-    let error = client.admin().describe_queue(GROUP).await.unwrap_err();
-    assert_eq!(error.code(), Some(ErrorCode::GroupKind), "{error}");
 }
 
 /// Receives the next record, which must be the only available record.
@@ -70,41 +54,18 @@ async fn queue_works_after_an_upgrade() {
         producer.send(Record::to(TOPIC).key("k").value(value)).await.unwrap().await.unwrap();
     }
     admin.commit_group_offsets(GROUP, [CommitOffset::new(TOPIC, 0, 1)]).await.unwrap();
-    let old_has_queues = old_version() >= QUEUES_SINCE;
-    let locked = if old_has_queues { Some(start_queue(&client).await) } else { None };
+    let first = start_queue(&client).await;
 
     for place in 0..BROKERS {
         restart(&mut cluster, place, None, &TOPICS).await;
     }
-    if !old_has_queues {
-        assert_refused(&cluster.client()).await;
-    }
-    if old_has_queues && old_version() < WITNESSES_SINCE {
-        // A leader of the earlier release would know neither a pause nor a retried job.
-        let admin = cluster.client().admin();
-        let error =
-            admin.alter_group_settings(GROUP, [("share.paused", Some("true"))]).await.unwrap_err();
-        assert!(error.to_string().contains("metadata version 6"), "{error}");
-        let retried = run(
-            thalweg().args(["queue", "retry", GROUP, "0/1", "--broker", &cluster.address(0)]),
-            b"",
-        );
-        retried.failed(1, &["metadata version 6"]);
-    }
     // This release has written nothing that the earlier release cannot read.
     restart(&mut cluster, 0, Some(&old), &TOPICS).await;
-    if !old_has_queues {
-        assert!(cluster.client().admin().create_queue(ordered_queue()).await.is_err());
-    }
     restart(&mut cluster, 0, None, &TOPICS).await;
 
     raise_version(&mut cluster).await;
     let client = cluster.client();
     let queue = client.queue(GROUP);
-    let first = match locked {
-        Some(delivery) => delivery,
-        None => start_queue(&client).await,
-    };
 
     cluster.kill_all();
     cluster.start_together(&[0, 1, 2]);
@@ -121,7 +82,7 @@ async fn queue_works_after_an_upgrade() {
     })
     .await;
 
-    // The command line of the earlier release shows the queue, if only as a consumer group.
+    // The command line of the earlier release shows the queue.
     for args in [&["group", "list"][..], &["group", "describe", GROUP]] {
         let mut command = program(&old);
         command.args(args).args(["--broker", &cluster.address(0), "--timeout", "1m"]);

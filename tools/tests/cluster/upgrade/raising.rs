@@ -3,11 +3,10 @@
 
 use thalweg_harness::{Broker, until};
 
-use super::{NEW_VERSION, STATUS, UPGRADE, version};
+use super::{NEW_VERSION, OLD_VERSION, STATUS, UPGRADE, version};
 use crate::cluster::brokers::{BROKERS, Cluster, voters};
 
-const OLD_VERSION: u16 = 4;
-const OLD_CLUSTER: &str = "initial_metadata_version=4";
+const OLD_CLUSTER: &str = "initial_metadata_version=8";
 
 #[tokio::test]
 async fn version_rises_after_the_delay() {
@@ -44,7 +43,7 @@ async fn version_rises_on_request_while_all_brokers_run() {
     // The command may reach a broker whose metadata does not show the third broker's return yet.
     let raise = || Some(cluster.run(UPGRADE)).filter(|ran| ran.code == 0);
     let raised = until("the version is raised", raise).await;
-    assert!(raised.stdout.starts_with("raised the metadata version from 4"), "{raised:?}");
+    assert!(raised.stdout.starts_with("raised the metadata version from 8"), "{raised:?}");
     for place in 0..BROKERS {
         let broker = cluster.broker(place);
         until("each broker knows", || version(broker.run(STATUS)) == NEW_VERSION).await;

@@ -1,21 +1,17 @@
 //! Three brokers are upgraded, downgraded and upgraded again, one at a time, while the producers,
 //! consumers and the group of `chaos` run. Its checker judges all that they have seen. The copiers
-//! of `chaos` run, too, as soon as the metadata version has transactions.
+//! of `chaos` run, too.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::Command;
 
 use fastrand::Rng;
-use thalweg_client::{Admin, ErrorCode, TransactionError};
-use thalweg_cluster::DEFAULTS_SINCE;
+use thalweg_client::Admin;
 use thalweg_harness::{number, program, run, say, thalweg, until};
 use thalweg_test::history::Journal;
 
-use super::{
-    NEW_VERSION, STATUS, TOO_OLD, UPGRADE, has_new_version, old_has_operations, old_program,
-    old_version, version,
-};
+use super::{NEW_VERSION, OLD_VERSION, STATUS, TOO_OLD, UPGRADE, old_program, version};
 use crate::cluster::brokers::{BROKERS, Cluster, in_sync, lead, place, voters};
 use crate::cluster::chaos::copiers::Copiers;
 use crate::cluster::chaos::readers::{Readers, read_everything};
@@ -96,8 +92,6 @@ impl Rollout<'_> {
         let upgrade = self.cluster.run(UPGRADE);
         let has_stayed = upgrade.code == 1 || upgrade.stdout.contains("already");
         assert!(has_stayed, "the version rose beside an old broker: {}", upgrade.stdout);
-        self.refuses_operations();
-        self.refuses_transactions().await;
         let controller = place(self.admin.describe_cluster().await.unwrap().controller);
         self.controllers.insert(releases[controller]);
         say(&format!("brokers {releases:?}, controller {:?}", releases[controller]));
@@ -124,57 +118,8 @@ impl Rollout<'_> {
         if broker == Release::Old { thalweg() } else { program(&self.old) }
     }
 
-    /// Tries the commands that would write new records, through a broker of this release. The next
-    /// downgrade shows that they have written nothing.
-    fn refuses_operations(&mut self) {
-        if old_version() >= DEFAULTS_SINCE {
-            return;
-        }
-        let place = self.releases.iter().position(|it| *it == Release::New).unwrap();
-        let set = ["cluster", "set", "topic_defaults.retention.ms=1", "--yes", "--timeout", "1m"];
-        // A controller of the earlier release refuses the name, without this advice.
-        let is_upgraded = self.releases == [Release::New; BROKERS];
-        let advice = if is_upgraded { "thalweg cluster upgrade" } else { "" };
-        self.cluster.broker(place).run(&set).failed(1, &[advice]);
-        if old_has_operations() {
-            return;
-        }
-        let commands: [&[&str]; 3] = [
-            &["cluster", "move", TOPICS[0], "--to", "3,2,1"],
-            &["cluster", "drain", "1"],
-            &["cluster", "set", "balance=on"],
-        ];
-        for args in commands {
-            let args = [args, &["--timeout", "1m"]].concat();
-            self.cluster.broker(place).run(&args).failed(1, &["thalweg cluster upgrade"]);
-        }
-    }
-
-    /// Below version 4, a broker of either release refuses a transactional id for good.
-    /// This release also says what to do.
-    async fn refuses_transactions(&self) {
-        if old_has_operations() {
-            return;
-        }
-        let started = self.cluster.client().producer().transactional("early").await;
-        let Err(error) = started else {
-            panic!("a transactional id was accepted before the upgrade")
-        };
-        assert!(matches!(error, TransactionError::Refused { .. }), "{error}");
-        if self.releases == [Release::New; BROKERS] {
-            assert_eq!(error.code(), Some(ErrorCode::UnsupportedVersion), "{error}");
-            assert!(error.to_string().contains("thalweg cluster upgrade"), "{error}");
-        }
-    }
-
-    /// Moves the replicas of one broker away and back. An upgrade from version 3 only heals.
+    /// Moves the replicas of one broker away and back.
     async fn move_replicas(&self) {
-        let settings = self.admin.cluster_settings().await.unwrap();
-        let balance = settings.into_iter().find(|it| it.key == "balance").unwrap();
-        assert_eq!(
-            balance.value.as_deref(),
-            Some(if old_has_operations() { "on" } else { "heal" })
-        );
         for brokers in ["2,3", "3,1,2"] {
             let args = ["cluster", "move", TOPICS[0], "--to", brokers, "--yes", "--wait"];
             self.cluster.run(&[&args[..], &["--timeout", "1m"]].concat()).good();
@@ -183,14 +128,11 @@ impl Rollout<'_> {
         self.settle().await;
     }
 
-    /// Raises the version, if this build has a new version. The earlier release then refuses to
-    /// start, and leaves the broker's data usable.
+    /// Raises the version. The earlier release then refuses to start, and leaves the broker's data
+    /// usable.
     async fn raise(&mut self) {
-        assert_eq!(version(self.cluster.run(STATUS)), old_version());
+        assert_eq!(version(self.cluster.run(STATUS)), OLD_VERSION);
         self.cluster.run(UPGRADE).good();
-        if !has_new_version() {
-            return;
-        }
         for place in 0..BROKERS {
             let broker = self.cluster.broker(place);
             until("the version is raised", || version(broker.run(STATUS)) == NEW_VERSION).await;
@@ -226,23 +168,12 @@ async fn upgrade_and_downgrade_under_load() {
         topics: 0,
     };
     rollout.settle().await;
-    let mut copiers = None;
-    if old_has_operations() {
-        copiers = Some(Copiers::start(&client, &journal).await);
-    }
+    let copiers = Copiers::start(&client, &journal).await;
     for release in [Release::New, Release::Old, Release::New] {
         rollout.roll(release).await;
-        if release == Release::New {
-            rollout.refuses_operations();
-            rollout.refuses_transactions().await;
-        }
         journal.check_problems();
     }
     rollout.raise().await;
-    let copiers = match copiers {
-        Some(running) => running,
-        None => Copiers::start(&client, &journal).await,
-    };
     rollout.move_replicas().await;
 
     say(&writers.finish().await.counts.to_string());

@@ -3,10 +3,7 @@
 
 use thalweg_harness::{Broker, Ran, program, run, thalweg};
 
-use super::{old, old_program, old_version, serve};
-
-/// The first metadata version with mirrors.
-const MIRRORS_SINCE: u16 = 5;
+use super::{old, old_program, serve};
 
 #[test]
 #[ignore = "needs the earlier release"]
@@ -25,10 +22,6 @@ fn standby_of_the_earlier_release_continues() {
     for topic in ["orders", "promoted"] {
         primary.run(&["topic", "create", topic, "-p", "1"]).good();
         produce(topic, "1\n2\n");
-    }
-    if old_version() < MIRRORS_SINCE {
-        migrate(thalweg(), &standby, "--once").failed(1, &["metadata version"]);
-        return;
     }
     migrate(program(&old_program()), &standby, "--once").good();
     migrate(program(&old_program()), &standby, "promote promoted --yes").good();

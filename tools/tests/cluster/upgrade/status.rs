@@ -2,22 +2,18 @@
 
 use thalweg_harness::until;
 
-use super::{old_has_operations, old_program};
+use super::old_program;
 use crate::cluster::brokers::{Cluster, folder_of, in_sync, voters};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the earlier release"]
-async fn status_names_what_older_brokers_do_not_list() {
+async fn status_describes_the_previous_release() {
     let mut cluster = Cluster::start_release(&old_program());
     let admin = cluster.client().admin();
     voters(&admin).await;
     cluster.run(&["topic", "create", "lonely", "-p", "1", "--replication-factor", "1"]).good();
     let status = cluster.run(&["cluster", "status"]).good().stdout;
     assert!(status.contains("would be lost with its disk: lonely"), "{status}");
-    // Release 0.1.0 does not report its offline replicas.
-    if !old_has_operations() {
-        return;
-    }
 
     cluster.run(&["topic", "create", "events", "-p", "1"]).good();
     in_sync(&admin, "events").await;

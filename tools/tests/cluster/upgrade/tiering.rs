@@ -1,27 +1,18 @@
-//! Both releases read and continue the objects of the other release. Below metadata version 5
-//! tiering is refused, and takes the records of the earlier release after the version is raised.
+//! Both releases read and continue the objects of the other release.
 
 use std::fmt::Write;
 use std::path::Path;
 
-use thalweg_client::{Admin, AlterTopic, AttachRemote, Client, NewTopic, Offset, Record};
-use thalweg_cluster::TIERING_SINCE;
+use thalweg_client::{AttachRemote, Client, NewTopic, Offset, Record};
 use thalweg_harness::{Broker, program, run, thalweg};
 use thalweg_launcher::process;
 
-use super::{old_program, old_version, raise_version, restart};
+use super::{old_program, raise_version, restart};
 use crate::cluster::brokers::{BROKERS, Cluster, lead, voters};
 use crate::cluster::tiering::bucket::{Bucket, QUICK};
 use crate::cluster::tiering::topic::{ENABLE, NAME, TieredTestTopic, lines};
 
 const TIERED: [(&str, &str); 2] = [(ENABLE, "true"), ("local.retention.bytes", "1")];
-
-/// The reasons for which a new and an existing topic cannot be tiered.
-async fn refusals(admin: &Admin) -> [String; 2] {
-    let created = admin.create_topic(NewTopic::new("early").config(ENABLE, "true")).await;
-    let altered = admin.alter_topic(AlterTopic::new(NAME).set(ENABLE, "true")).await;
-    [created.unwrap_err().to_string(), altered.unwrap_err().to_string()]
-}
 
 async fn restart_all(cluster: &mut Cluster, program: Option<&Path>) {
     for place in 0..BROKERS {
@@ -43,24 +34,6 @@ async fn archive_with_both_releases(cluster: &mut Cluster, topic: &TieredTestTop
     }
 }
 
-/// Appends the offsets below 600 during an upgrade and a downgrade, in which no topic can be
-/// tiered.
-async fn refuse_with_both_releases(cluster: &mut Cluster, topic: &TieredTestTopic, old: &Path) {
-    topic.append(0..300);
-    restart_all(cluster, None).await;
-    for refusal in refusals(&cluster.client().admin()).await {
-        assert!(refusal.contains("thalweg cluster upgrade"), "{refusal}");
-    }
-    topic.append(300..600);
-
-    // Brokers with a store have written nothing that the earlier release cannot read.
-    for place in 0..BROKERS {
-        restart(cluster, place, Some(old), &[NAME]).await;
-        refusals(&cluster.client().admin()).await;
-    }
-    topic.assert_holds(0..600);
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the earlier release"]
 async fn tiering_works_after_an_upgrade() {
@@ -75,17 +48,11 @@ async fn tiering_works_after_an_upgrade() {
     cluster.configure(bucket.path("broker.toml"));
     let topic = TieredTestTopic::at(&cluster.addresses());
     voters(&topic.admin).await;
-    // Release 0.1.0 has no local retention.
     let new = NewTopic::new(NAME).partitions(1).replication_factor(3);
     let new = new.config("segment.bytes", "16384").config("max.message.bytes", "8192");
     topic.admin.create_topic(new).await.unwrap();
-    if old_version() >= TIERING_SINCE {
-        cluster.configure_release(bucket.path("broker.toml"));
-        archive_with_both_releases(&mut cluster, &topic, &old).await;
-    } else {
-        refuse_with_both_releases(&mut cluster, &topic, &old).await;
-        assert_eq!(bucket.mock.keys(), Vec::<String>::new());
-    }
+    cluster.configure_release(bucket.path("broker.toml"));
+    archive_with_both_releases(&mut cluster, &topic, &old).await;
     restart_all(&mut cluster, None).await;
 
     raise_version(&mut cluster).await;
@@ -108,8 +75,7 @@ async fn tiering_works_after_an_upgrade() {
 #[ignore = "needs the earlier release"]
 async fn store_of_the_earlier_release_keeps_its_outcomes() {
     let bucket = Bucket::start();
-    let mut command =
-        if old_version() >= TIERING_SINCE { program(&old_program()) } else { thalweg() };
+    let mut command = program(&old_program());
     let data = bucket.path("original");
     let any = "127.0.0.1:0";
     process::serve(&mut command, &data, any, any, &bucket.settings(&QUICK));

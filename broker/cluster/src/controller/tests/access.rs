@@ -12,9 +12,7 @@ use crate::controller::{
 };
 use crate::metadata::exported_access::ExportedAccess;
 use crate::metadata::image::Image;
-use crate::metadata::record::{
-    MAINTENANCE_SINCE, METADATA_VERSION, QUORUM_SINCE, RequestsAnswered,
-};
+use crate::metadata::record::{METADATA_VERSION, RequestsAnswered};
 use crate::metadata::request_id::{AnsweredRequest, RequestId};
 use crate::request::{ControllerRequest, ControllerResponse};
 
@@ -190,16 +188,6 @@ fn invalid_edits_are_refused() {
     }
 }
 
-#[test]
-fn earlier_metadata_version_stores_nothing() {
-    let rules = Rules { metadata_version_first: QUORUM_SINCE, ..Rules::default() };
-    let mut cluster = ControllerCluster { image: Image::default(), rules, random: 0 };
-    cluster.register(registration(1));
-    for edit in [add_user("ann"), add_acl("ann", "t"), AccessEdit::SetQuota { quota: quota(1.0) }] {
-        assert_eq!(cluster.edit(&[edit]), Err(ErrorCode::UnsupportedVersion));
-    }
-}
-
 /// Gives `ann` the password with these keys, and keeps the former one for ten milliseconds.
 fn rotate(byte: u8, now: i64) -> AccessEdit {
     AccessEdit::RotateCredentials {
@@ -240,19 +228,11 @@ fn rotation_never_drops_a_password_that_works() {
 }
 
 #[test]
-fn rotation_needs_the_present_salt_and_version_8() {
+fn rotation_needs_the_present_salt() {
     let mut cluster = ControllerCluster::of(1);
     let credential = ScramCredential { salt: vec![2; 16], ..credential(ScramHash::Sha256, 1) };
     cluster.edit(&[AccessEdit::SetCredential { user: "ann".to_owned(), credential }]).unwrap();
     assert_eq!(cluster.edit(&[rotate(2, 0)]), Err(ErrorCode::InvalidCredential));
-
-    let rules = Rules { metadata_version_first: MAINTENANCE_SINCE, ..Rules::default() };
-    let mut cluster = ControllerCluster { image: Image::default(), rules, random: 0 };
-    cluster.register(registration(1));
-    cluster.edit(&[add_user("ann")]).unwrap();
-    for edit in [rotate(2, 0), AccessEdit::EndFormerPassword { user: "ann".to_owned() }] {
-        assert_eq!(cluster.edit(&[edit]), Err(ErrorCode::UnsupportedVersion));
-    }
 }
 
 #[test]

@@ -6,7 +6,9 @@ use super::*;
 use crate::controller::first_producer_id;
 use crate::metadata::entry_id::{MetadataIndex, Term};
 use crate::metadata::image::{Configs, PartitionEpoch, Replica};
-use crate::metadata::record::{BrokerRegistered, ClusterCreated, QUORUM_SINCE, TopicCreated};
+use crate::metadata::record::{
+    BrokerRegistered, ClusterCreated, METADATA_VERSION_MIN, TopicCreated,
+};
 
 fn refused(cluster: &mut ControllerCluster, registration: Registration) -> Refusal {
     cluster.submit(&ControllerRequest::Register { registration }).unwrap_err()
@@ -268,7 +270,7 @@ fn first_start_of_this_release_raises_the_version() {
     let mut cluster = version_1();
     cluster.register(registration(1));
     let image = &cluster.image;
-    assert_eq!((image.metadata_version(), image.controller()), (QUORUM_SINCE, id(1)));
+    assert_eq!((image.metadata_version(), image.controller()), (METADATA_VERSION_MIN, id(1)));
     let configs = &image.topic_named("t").unwrap().configs;
     assert_eq!(configs.get("min.insync.replicas").unwrap(), "1");
     cluster.check(1, &[1], &[]);

@@ -8,7 +8,6 @@ use super::{ControllerCluster, id, new_topic, registration, restored};
 use crate::controller::{NewTopic, Refusal, TopicChange};
 use crate::metadata::cluster_settings::{Balance, ClusterSettings, SettingEdit};
 use crate::metadata::image::Factor;
-use crate::metadata::record::{MAINTENANCE_SINCE, OPERATIONS_SINCE, QUORUM_SINCE, SHARING_SINCE};
 use crate::request::ControllerRequest;
 
 const CLUSTER: BrokerId = BrokerId::NONE;
@@ -25,15 +24,6 @@ fn set(
     };
     let edits = edits.iter().map(edit).collect();
     cluster.submit(&ControllerRequest::ChangeSettings { edits, validate_only: false }).map(drop)
-}
-
-/// A cluster of one broker that began with this metadata version and this mode.
-fn begun_with(version: u16, balance: Balance) -> ControllerCluster {
-    let mut cluster = ControllerCluster::of(0);
-    cluster.rules.metadata_version_first = version;
-    cluster.rules.balance_first = balance;
-    cluster.register(registration(1));
-    cluster
 }
 
 #[test]
@@ -89,56 +79,11 @@ fn throttle_of_a_broker_ends_with_the_broker() {
 }
 
 #[test]
-fn new_cluster_balances_and_upgraded_cluster_heals() {
-    for (version, first, expected) in [
-        (OPERATIONS_SINCE, Balance::On, Balance::On),
-        (OPERATIONS_SINCE, Balance::Off, Balance::Off),
-        (QUORUM_SINCE, Balance::On, Balance::Heal),
-        (QUORUM_SINCE, Balance::Off, Balance::Off),
-    ] {
-        let mut cluster = begun_with(version, first);
-        cluster.submit(&ControllerRequest::Upgrade { version: OPERATIONS_SINCE }).unwrap();
-        assert_eq!(cluster.image.settings().balance(), expected);
-    }
-}
-
-#[test]
-fn only_a_new_cluster_shares_its_disks_unasked() {
-    assert!(begun_with(SHARING_SINCE, Balance::On).image.shares_disks());
-    let mut cluster = begun_with(MAINTENANCE_SINCE, Balance::On);
-    let switch_on = [(CLUSTER, "share_disks", Some("true"))];
-    assert!(!cluster.image.shares_disks());
-    assert!(matches!(set(&mut cluster, &switch_on), Err(Refusal::NotUpgraded { .. })));
-    cluster.submit(&ControllerRequest::Upgrade { version: SHARING_SINCE }).unwrap();
-    assert!(!cluster.image.shares_disks());
-    set(&mut cluster, &switch_on).unwrap();
-    assert!(cluster.image.shares_disks());
-}
-
-#[test]
-fn factor_is_stored_and_fixed_by_the_upgrade() {
-    let mut cluster = begun_with(QUORUM_SINCE, Balance::On);
-    cluster.create(NewTopic { replication_factor: None, ..new_topic("t", 1, 1) });
-    assert_eq!(cluster.image.topic_named("t").unwrap().factor, None);
-    cluster.submit(&ControllerRequest::Upgrade { version: OPERATIONS_SINCE }).unwrap();
-    assert_eq!(cluster.image.topic_named("t").unwrap().factor, Some(Factor::new(1, false)));
-}
-
-#[test]
-fn new_requests_need_the_upgrade() {
-    let mut cluster = begun_with(QUORUM_SINCE, Balance::On);
-    let broker = id(1);
-    let validate_only = false;
-    for request in [
-        ControllerRequest::MoveReplicas { orders: Vec::new(), validate_only },
-        ControllerRequest::FinishMoves { partitions: Vec::new() },
-        ControllerRequest::ChangeFactor { change: TopicChange::default(), validate_only },
-        ControllerRequest::RebuildInPlace { broker, partitions: Vec::new() },
-        ControllerRequest::Drain { broker, is_draining: false, validate_only },
-        ControllerRequest::ChangeSettings { edits: Vec::new(), validate_only },
-        ControllerRequest::ElectLeaders { leaders: Vec::new(), unclean: false, pin: true },
-    ] {
-        let refusal = Refusal::NotUpgraded { found: QUORUM_SINCE, needed: OPERATIONS_SINCE };
-        assert_eq!(cluster.submit(&request), Err(refusal), "{}", request.name());
+fn new_cluster_has_the_configured_balance() {
+    for balance in [Balance::On, Balance::Off] {
+        let mut cluster = ControllerCluster::of(0);
+        cluster.rules.balance_first = balance;
+        cluster.register(registration(1));
+        assert_eq!(cluster.image.settings().balance(), balance);
     }
 }

@@ -6,7 +6,6 @@ use thalweg_protocol::ErrorCode;
 use super::*;
 use crate::controller::{TopicSettings, plan_new_cluster};
 use crate::metadata::cluster_settings::SettingEdit;
-use crate::metadata::record::{DEFAULTS_SINCE, OPERATIONS_SINCE};
 
 const RETENTION: &str = "topic_defaults.retention.ms";
 const POLICY: &str = "topic_defaults.cleanup.policy";
@@ -158,22 +157,6 @@ fn report_of_an_earlier_start_is_refused() {
     let late =
         cluster.submit(&ControllerRequest::ReportDefaults { broker, broker_epoch, defaults });
     assert!(matches!(late, Err(Refusal::BrokerEpoch { .. })), "{late:?}");
-}
-
-#[test]
-fn defaults_wait_for_version_5() {
-    let mut cluster = ControllerCluster::of(0);
-    cluster.rules.metadata_version_first = OPERATIONS_SINCE;
-    cluster.register(registration(1));
-    let mut expected =
-        Err(Refusal::NotUpgraded { found: OPERATIONS_SINCE, needed: DEFAULTS_SINCE });
-    for _ in 0..2 {
-        assert_eq!(cluster.set_default(RETENTION, Some("1d")), expected);
-        assert_eq!(cluster.set_default("auto_create_topics", Some("false")), expected);
-        assert_eq!(cluster.report_defaults(1, &[]), expected);
-        cluster.submit(&ControllerRequest::Upgrade { version: DEFAULTS_SINCE }).unwrap();
-        expected = Ok(());
-    }
 }
 
 #[test]

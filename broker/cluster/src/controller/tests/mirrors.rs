@@ -11,7 +11,6 @@ use thalweg_safeguards::defects::Defect;
 use super::topics::{alter, change};
 use super::*;
 use crate::controller::{TopicChange, recover};
-use crate::metadata::record::MIRRORS_SINCE;
 use crate::{AttachOrder, Catalog, CatalogName, KnownCatalog};
 
 pub(super) const MIRROR: [(&str, &str); 2] = [(MIRROR_SOURCE, "a/b"), (MIRROR_FIRST_EPOCH, "1000")];
@@ -54,16 +53,6 @@ impl ControllerCluster {
 
 fn grow(cluster: &mut ControllerCluster, partitions: i32) {
     alter(cluster, change(Some(partitions), &[])).unwrap();
-}
-
-#[test]
-fn mirrors_wait_for_version_5() {
-    let mut cluster = ControllerCluster::of(0);
-    cluster.rules.metadata_version_first = MIRRORS_SINCE - 1;
-    cluster.register(registration(1));
-    cluster.unfence(1, &[]);
-    assert_eq!(cluster.try_create(&MIRROR), Err(ErrorCode::InvalidConfig));
-    assert_eq!(cluster.try_create(&[]), Ok(()), "vacuous");
 }
 
 #[test]

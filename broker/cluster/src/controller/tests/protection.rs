@@ -10,7 +10,6 @@ use super::mirrors::MIRROR;
 use super::topics::{alter, change, delete};
 use super::*;
 use crate::controller::{TopicChange, TopicSettings};
-use crate::metadata::record::WITNESSES_SINCE;
 
 const PROTECTED: [(&str, &str); 4] = [
     (DELETION_PROTECTION, "true"),
@@ -107,16 +106,6 @@ fn refusal_names_the_missing_settings_with_their_values() {
                    retention.bytes=-1, retention.ms=77,";
     assert!(refusal.contains(missing), "{refusal}");
     assert_eq!(ControllerCluster::of(1).try_create(&PROTECTED[..3]), Err(ErrorCode::InvalidConfig));
-}
-
-#[test]
-fn protection_waits_for_version_7() {
-    let mut cluster = ControllerCluster::of(0);
-    cluster.rules.metadata_version_first = WITNESSES_SINCE;
-    cluster.register(registration(1));
-    cluster.unfence(1, &[]);
-    assert_eq!(cluster.try_create(&PROTECTED), Err(ErrorCode::InvalidConfig));
-    assert_eq!(cluster.try_create(&PROTECTED[1..]), Ok(()), "vacuous");
 }
 
 #[test]

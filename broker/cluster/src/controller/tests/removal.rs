@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::controller::{BrokerRemoval, OFFSETS_TOPIC};
-use crate::metadata::record::QUORUM_SINCE;
 
 impl ControllerCluster {
     fn remove(&mut self, broker: i32, accept_loss: bool) -> Result<BrokerRemoval, Refusal> {
@@ -187,20 +186,6 @@ fn removal_ends_the_choice_of_voters() {
     cluster.fence(4);
     cluster.remove(4, false).unwrap();
     assert!(cluster.image.chosen_voters().is_empty());
-}
-
-/// A dead broker of an older release would otherwise prevent both the upgrade and its removal.
-#[test]
-fn removal_of_the_last_old_broker_raises_the_version() {
-    let mut cluster = ControllerCluster::of(0);
-    for (broker, metadata_version_max) in [(1, 2), (2, 2), (1, METADATA_VERSION)] {
-        cluster.register(Registration { metadata_version_max, ..registration(broker) });
-        cluster.unfence(broker, &[]);
-    }
-    assert_eq!(cluster.image.metadata_version(), 2);
-    cluster.fence(2);
-    cluster.remove(2, false).unwrap();
-    assert_eq!(cluster.image.metadata_version(), QUORUM_SINCE);
 }
 
 #[test]

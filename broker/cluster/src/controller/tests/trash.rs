@@ -12,7 +12,7 @@ use crate::controller::{
     Deletion, MergeChange, RestoreOrder, TopicChange, TopicSelector, plan_new_cluster, recover,
 };
 use crate::metadata::former_names::{FORMER_NAMES_MAX, LostName};
-use crate::metadata::record::{MAINTENANCE_SINCE, NamesLost, WITNESSES_SINCE};
+use crate::metadata::record::{NamesLost, TRASH_SINCE};
 use crate::metadata::trashed::Trashed;
 use crate::purging::{Purge, PurgeFacts, PurgeReason, TrashOnDisk, due_purges};
 use crate::usage::DiskUsage;
@@ -278,22 +278,6 @@ fn epochs_rise_whenever_a_name_changes_its_topic() {
 }
 
 #[test]
-fn earlier_metadata_knows_only_the_epochs_in_the_trash() {
-    let mut cluster = ControllerCluster::of(0);
-    cluster.rules.metadata_version_first = MAINTENANCE_SINCE;
-    cluster.register(registration(1));
-    cluster.unfence(1, &[]);
-    let old = cluster.fill_trash("t", 1);
-    cluster.create_with_age("t", None, &[]);
-    assert_eq!(cluster.epochs("t"), [1]);
-    cluster.untrash(old, "t", Some("newer")).unwrap();
-    assert_eq!([cluster.epochs("newer"), cluster.epochs("t")], [[2], [3]]);
-    cluster.delete_for_good(old);
-    let records = cluster.image.to_records();
-    assert!(records.iter().all(|record| record.since() <= MAINTENANCE_SINCE), "{records:?}");
-}
-
-#[test]
 fn only_the_last_names_are_remembered() {
     let name = |number| TopicName::new(&format!("t{number}")).unwrap();
     let numbers = (0..FORMER_NAMES_MAX).chain([0, FORMER_NAMES_MAX]);
@@ -444,17 +428,13 @@ fn older_metadata_purges_nothing() {
 }
 
 #[test]
-fn upgrade_keeps_deletions_final_unless_a_file_chooses() {
+fn migration_keeps_deletions_final_unless_a_file_chooses() {
     for (file, expiry) in [(None, None), (Some(("trash.ms", "7")), Some(NOW.plus(7)))] {
-        let mut cluster = ControllerCluster::of(0);
-        cluster.rules.metadata_version_first = WITNESSES_SINCE;
+        let mut cluster = ControllerCluster::of(1);
         cluster.rules.topic_defaults = TopicOverrides::from_entries(file).unwrap();
-        cluster.register(registration(1));
-        cluster.unfence(1, &[]);
         cluster.create_with_age("t", Some(1), &[]);
-        let refusal = cluster.trash_selected(TopicSelector::Name { name: "t".to_owned() });
-        assert!(matches!(refusal, Err(Refusal::NotUpgraded { .. })), "{refusal:?}");
-        cluster.submit(&ControllerRequest::Upgrade { version: MAINTENANCE_SINCE }).unwrap();
+        cluster.store_in_version(TRASH_SINCE - 1);
+        cluster.migrate();
         assert_eq!(cluster.trash("t").expiry, expiry);
     }
 }

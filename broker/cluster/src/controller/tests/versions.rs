@@ -6,13 +6,12 @@ use std::time::Duration;
 use thalweg_runtime::Monotonic;
 
 use super::*;
-use crate::controller::versions::require_version;
 use crate::controller::{ControllerPlan, UpgradeTimer};
 use crate::metadata::record::{
-    MetadataVersionRaised, OPERATIONS_SINCE, QUORUM_SINCE, VotersChosen,
+    METADATA_VERSION_MIN, MetadataVersionRaised, SEVERAL_BROKERS_SINCE, VotersChosen,
 };
 
-const OLD: u16 = QUORUM_SINCE;
+const OLD: u16 = METADATA_VERSION_MIN;
 const NEW: u16 = METADATA_VERSION;
 
 impl ControllerCluster {
@@ -77,22 +76,10 @@ fn upgrade_needs_all_brokers() {
 }
 
 #[test]
-fn request_does_not_raise_the_version_that_it_needs() {
-    let mut cluster = ControllerCluster::supporting(&[OLD, NEW]);
-    let require = |cluster: &ControllerCluster| {
-        require_version(&mut ControllerPlan::on(&cluster.image), OPERATIONS_SINCE, BrokerId::NONE)
-    };
-    assert!(matches!(require(&cluster), Err(Refusal::OldBroker { .. })));
-    cluster.start_with(1, NEW);
-    let refusal = require(&cluster).unwrap_err().to_string();
-    assert!(refusal.contains("`thalweg cluster upgrade`"), "{refusal}");
-    cluster.upgrade().unwrap();
-    assert_eq!(require(&cluster), Ok(()));
-}
-
-#[test]
 fn kind_above_the_version_is_not_planned() {
-    let mut plan = ControllerPlan::on(&ControllerCluster::supporting(&[2]).image);
+    let mut cluster = ControllerCluster::of(1);
+    cluster.store_in_version(SEVERAL_BROKERS_SINCE);
+    let mut plan = ControllerPlan::on(&cluster.image);
     let chosen = || VotersChosen { brokers: ids(&[1]) }.into();
     assert_eq!(plan.add(vec![chosen()]), Err(Refusal::NotUpgraded { found: 2, needed: 3 }));
     assert_eq!(plan.add(vec![MetadataVersionRaised { version: 3 }.into(), chosen()]), Ok(()));

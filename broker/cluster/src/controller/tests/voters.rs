@@ -186,23 +186,6 @@ fn interrupted_change_is_completed() {
 }
 
 #[test]
-fn older_release_delays_the_quorum() {
-    let mut cluster = ControllerCluster::of(0);
-    for broker in 1..=3 {
-        cluster.register(Registration { metadata_version_max: 2, ..registration(broker) });
-        cluster.unfence(broker, &[]);
-    }
-    assert_eq!(cluster.next(), None);
-    let refusal = cluster.choose(&[1, 2, 3], false).unwrap_err().to_string();
-    assert!(refusal.contains("broker 1 runs release 0.1.0"), "{refusal}");
-    for broker in 1..=3 {
-        cluster.register(registration(broker));
-        cluster.unfence(broker, &[]);
-    }
-    assert_eq!(cluster.next(), Some(ids(&[1, 2, 3])));
-}
-
-#[test]
 fn operators_choice_of_voters() {
     let (mut cluster, _) = parse("1* 2* 3* 4 5 6-");
     let refused: [(&[i32], &str); 5] = [

@@ -147,16 +147,3 @@ fn rounds_need_a_late_probe_or_heartbeat() {
     world.pass(5, &ALL);
     assert!(!world.begins_round());
 }
-
-#[test]
-fn rounds_wait_for_the_metadata_version() {
-    let mut world = World::with_voters(3);
-    world.pass(1, &ALL);
-    world.pass(1, &[1, 2]);
-    let version = world.image.metadata_version();
-    assert!(version >= DEFAULTS_SINCE);
-    world.image.metadata_version = OPERATIONS_SINCE;
-    assert!(!world.begins_round());
-    world.image.metadata_version = version;
-    assert!(world.begins_round());
-}

@@ -17,8 +17,9 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 use thalweg_cluster::{
-    ControllerCore, ControllerRequest, Image, METADATA_VERSION, MetadataIndex, MetadataLog,
-    MetadataRecord, QUORUM_SINCE, RegisteredDirectory, Registration, RequestId, Rules, Term,
+    ControllerCore, ControllerRequest, Image, METADATA_VERSION, METADATA_VERSION_MIN,
+    MetadataIndex, MetadataLog, MetadataRecord, RegisteredDirectory, Registration, RequestId,
+    Rules, Term,
 };
 use thalweg_protocol::TimestampMs;
 use thalweg_storage::fs::OsFileSystem;
@@ -128,7 +129,7 @@ fn first_start_upgrades_the_records() {
         let request = ControllerRequest::Register { registration };
         core.execute(id, &request, TimestampMs::new(0)).unwrap();
         let image = core.image();
-        assert_eq!((image.metadata_version(), image.controller()), (QUORUM_SINCE, BROKER));
+        assert_eq!((image.metadata_version(), image.controller()), (METADATA_VERSION_MIN, BROKER));
         let configs = &image.topic_named("events").unwrap().configs;
         assert_eq!(configs.get("min.insync.replicas").unwrap(), "1");
         drop(core);

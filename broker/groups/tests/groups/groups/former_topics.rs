@@ -1,7 +1,7 @@
 //! Topics that a group has left are no part of its lag, and only a set retention ends their
 //! offsets.
 
-use thalweg_groups::{GroupContext, Heartbeat, Request, ShardRecord};
+use thalweg_groups::{Heartbeat, Request, ShardRecord};
 use thalweg_protocol::{Offset, TopicId};
 
 use super::rules::{Tester, heartbeat, join};
@@ -123,19 +123,6 @@ fn deleted_group_leaves_no_departure() {
     tester.beat(heartbeat("b", -1)).unwrap();
     tester.ask(Request::Delete("g".to_owned())).unwrap();
     assert_eq!(tester.log.load(&tester.options, true).stored(), []);
-}
-
-#[test]
-fn departure_is_stored_only_after_the_upgrade() {
-    let (mut tester, [old, new]) = with_offsets(Tester::with_retention());
-    let round = with_context(&tester.world, tester.now, |context| {
-        let requests = vec![Request::Heartbeat(join("b", &["new"]))];
-        tester.state.round(requests, &GroupContext { has_maintenance: false, ..*context })
-    });
-    assert!(!has_departure(&round.records));
-    assert_eq!(in_metrics(&tester), [new]);
-    assert!(is_kept_after(&mut tester, 30, old));
-    assert!(!is_kept_after(&mut tester, 8, old));
 }
 
 #[test]

@@ -171,29 +171,14 @@ fn lenient_commit(group: &str, offsets: &[(TopicPartition, i64)]) -> Request {
 }
 
 #[test]
-fn records_that_earlier_releases_misread_need_an_upgrade() {
+fn lenient_commit_takes_any_offset_and_name() {
     let mut tester = Tester::new();
     let partition = topic_partition(tester.topic("t", 1), 0);
     let long = "g".repeat(256);
-    for (request, is_new) in [
-        (lenient_commit("g", &[(partition, -1)]), false),
-        (lenient_commit("g", &[(partition, -2)]), true),
-        (lenient_commit("", &[(partition, 0)]), true),
-        (lenient_commit(&long[1..], &[(partition, 0)]), false),
-        (lenient_commit(&long, &[(partition, 0)]), true),
-        (Request::Heartbeat(of_group(&"h".repeat(256), join("a", &["t"]))), true),
-    ] {
-        for is_upgraded in [false, true] {
-            let mut round = with_context(&tester.world, tester.now, |context| {
-                tester.state.round(vec![request.clone()], &GroupContext { is_upgraded, ..*context })
-            });
-            let error = match round.answers.remove(0) {
-                Ok(ShardResponse::Done(mut each)) => each.remove(0).1.err(),
-                answer => answer.err(),
-            };
-            let names_upgrade = error.map(|it| it.to_string().contains("cluster upgrade"));
-            assert_eq!(names_upgrade, (is_new && !is_upgraded).then_some(true), "{request:?}");
-        }
+    for (group, offset) in [("g", -1), ("g", -2), ("", 0), (long.as_str(), 0)] {
+        let answer = tester.ask(lenient_commit(group, &[(partition, offset)]));
+        let Ok(ShardResponse::Done(each)) = answer else { panic!("{answer:?}") };
+        assert_eq!(each, [(partition, Ok(()))], "{group:?} at {offset}");
     }
 }
 
@@ -225,25 +210,5 @@ fn ended_group_can_be_deleted_for_ten_minutes() {
         tester.beat(heartbeat("a", -1)).unwrap();
         tester.wait(wait_ms);
         assert_eq!(tester.ask(Request::Delete("g".to_owned())).is_ok(), expected);
-    }
-}
-
-#[test]
-fn queues_wait_for_their_metadata_version() {
-    let mut tester = Tester::new();
-    let topic = tester.topic("t", 1);
-    let Request::Commit(offsets) = commit(&[(topic_partition(topic, 0), 0)]) else {
-        panic!("no commit")
-    };
-    for request in [
-        Request::StartQueue(offsets, QueueStart::Create),
-        Request::QueueHeartbeat(join("a", &["t"]), MemberRole::ShareConsumer),
-        Request::Queue(QueueCall { group: "g".to_owned(), steps: Vec::new() }),
-    ] {
-        let round = with_context(&tester.world, tester.now, |context| {
-            tester.state.round(vec![request], &GroupContext { has_queues: false, ..*context })
-        });
-        assert_eq!(round.answers, [Err(GroupError::QueuesNeedUpgrade)]);
-        assert!(round.records.iter().all(|record| *record == thalweg_groups::ShardRecord::Barrier));
     }
 }

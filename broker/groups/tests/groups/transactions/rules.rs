@@ -441,21 +441,3 @@ fn list_applies_each_filter() {
     }
     assert_eq!(tester.ask(Request::ListTransactions(named("("))), Err(ErrorCode::InvalidPattern));
 }
-
-#[test]
-fn nothing_is_written_below_metadata_version_4() {
-    let mut tester = Tester::with(TransactionOptions::default());
-    tester.is_upgraded = false;
-    let permit = TransactionNumber::new(1);
-    let connection = ConnectionNumber(1);
-    let offsets = TransactionalCommit { commit: commit(1), pair: FIRST, permit, connection };
-    for request in [
-        Request::Transaction(ID.to_owned(), init(None, 1)),
-        Request::CheckOrphans(Vec::new()),
-        Request::CommitInTransaction(Box::new(offsets)),
-        Request::WriteMarker(outcome(FIRST, 1, Commit)),
-    ] {
-        assert_eq!(tester.ask(request), Err(ErrorCode::UnsupportedVersion));
-    }
-    assert_eq!(tester.log, []);
-}

@@ -26,7 +26,6 @@ pub struct Tester {
     pub state: ShardState,
     pub world: TopicWorld,
     pub now: u64,
-    pub is_upgraded: bool,
     pub has_current_lease: bool,
     pub log: Vec<ShardRecord>,
     /// The last round, without its answers.
@@ -66,7 +65,6 @@ impl Tester {
             state: ShardState::new(Arc::new(group_options()), options),
             world: WORLD.clone(),
             now: 1_000,
-            is_upgraded: true,
             has_current_lease: true,
             log: Vec::new(),
             round: Round::default(),
@@ -87,13 +85,8 @@ impl Tester {
         &mut self,
         step: impl FnOnce(&mut ShardState, &GroupContext<'_>) -> Round,
     ) -> Vec<Result<ShardResponse, GroupError>> {
-        let Self { is_upgraded, has_current_lease, .. } = *self;
-        let context = GroupContext {
-            topics: &self.world,
-            is_upgraded,
-            has_current_lease,
-            ..context(self.now)
-        };
+        let has_current_lease = self.has_current_lease;
+        let context = GroupContext { topics: &self.world, has_current_lease, ..context(self.now) };
         self.round = step(&mut self.state, &context);
         self.log.extend(self.round.records.iter().cloned());
         assert_eq!(self.state.stored(), replayed(&self.log).stored());

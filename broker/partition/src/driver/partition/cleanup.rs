@@ -323,7 +323,6 @@ impl Partition {
     pub(crate) fn retain_exactly(
         self: &Arc<Self>,
         clock: &dyn Clock,
-        has_shared_defaults: bool,
     ) -> Result<(), PartitionError> {
         let mut guard = self.lock_log()?;
         let log = self.open(&mut guard)?;
@@ -344,9 +343,6 @@ impl Partition {
             let removed = log.delete_below(log_start).map_err(|error| self.log_failed(error))?;
             drop(guard);
             self.count_removed(&removed);
-            return Ok(());
-        }
-        if !has_shared_defaults {
             return Ok(());
         }
         let replica = self.replica.lock().map_err(|_| self.poisoned())?;

@@ -1,10 +1,7 @@
 //! Lists and changes the settings that the metadata stores for the whole cluster.
 
 use thalweg_cluster::request::ChangeSettings;
-use thalweg_cluster::{
-    ClusterSettings, DEFAULTS_SINCE, Image, OPERATIONS_SINCE, Refusal, SHARE_DISKS, SHARING_SINCE,
-    SettingEdit,
-};
+use thalweg_cluster::{ClusterSettings, Image, SHARE_DISKS, SettingEdit};
 use thalweg_config::Defaults;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{ClusterSetting, ClusterSettingsRequest, ClusterSettingsResponse};
@@ -33,14 +30,8 @@ impl Call for ClusterSettingsRequest {
                 change_settings(&services, &context, change, context.timeout).await?;
             }
             let image = services.metadata.image();
-            let found = image.metadata_version();
-            if found < OPERATIONS_SINCE {
-                return Err(Refusal::NotUpgraded { found, needed: OPERATIONS_SINCE }.into());
-            }
             let mut settings = list(&image);
-            if found >= DEFAULTS_SINCE {
-                settings.extend(list_defaults(image.settings()));
-            }
+            settings.extend(list_defaults(image.settings()));
             settings.extend(list_rules(image.settings()));
             Ok(ClusterSettingsResponse { settings })
         })
@@ -54,9 +45,7 @@ fn list(image: &Image) -> Vec<ClusterSetting> {
     let throttles = stored().filter(|(name, _)| ClusterSettings::KAFKA_NAMES.contains(name));
     let throttles = throttles.map(|(name, value)| (name, Some(value.to_owned())));
     let mut all: Vec<(&str, Option<String>)> = settings.in_force();
-    if image.metadata_version() >= SHARING_SINCE {
-        all.push((SHARE_DISKS, Some(image.shares_disks().to_string())));
-    }
+    all.push((SHARE_DISKS, Some(image.shares_disks().to_string())));
     all.extend(throttles);
     let setting = |(name, value): (&str, Option<String>)| ClusterSetting {
         key: name.to_owned(),

@@ -3,10 +3,7 @@
 use std::sync::Arc;
 
 use thalweg_cluster::request::{ChangeGroupConfigs, ChangeSettings};
-use thalweg_cluster::{
-    DEFAULTS_SINCE, OPERATIONS_SINCE, SettingChange, SettingEdit, TopicChange,
-    check_omitted_defaults,
-};
+use thalweg_cluster::{SettingChange, SettingEdit, TopicChange, check_omitted_defaults};
 use thalweg_config::{Defaults, ListEdit};
 use thalweg_protocol::{BrokerId, ErrorCode};
 use tokio::time::Instant;
@@ -118,15 +115,10 @@ async fn alter_broker(
     validate_only: bool,
     deadline: Instant,
 ) -> Result<(), Failure> {
-    let version = services.metadata.image().metadata_version();
     let mut edits = Vec::with_capacity(settings.len());
     for (name, change) in settings {
-        let since = if Defaults::is_name(&name) { DEFAULTS_SINCE } else { OPERATIONS_SINCE };
         let value = new_value(services, &name, change)?;
-        // Kafka's tools also delete settings that the cluster's metadata version cannot have.
-        if value.is_some() || version >= since {
-            edits.push(SettingEdit { broker, name, value });
-        }
+        edits.push(SettingEdit { broker, name, value });
     }
     if edits.is_empty() {
         return Ok(());

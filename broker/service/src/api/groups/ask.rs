@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use futures_util::stream::{self, StreamExt};
-use thalweg_cluster::{OFFSETS_TOPIC, OWNERS_SINCE};
+use thalweg_cluster::OFFSETS_TOPIC;
 use thalweg_groups::{GroupError, ShardResponse, TransactionError};
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
@@ -24,23 +24,20 @@ pub(in crate::api) fn ask<T>(
     context: &Context,
     take: impl FnOnce(ShardResponse) -> Option<T> + Send + 'static,
 ) -> Started<T> {
-    let question = with_user(question, context.user(), services);
+    let question = with_user(question, context.user());
     let question = question.sent_over(|| context.client_connection());
     let answer = services.groups.ask(question, context.timeout);
     Started::pending(async move { take(answer.await?).ok_or_else(other_answer) })
 }
 
-/// Names the user for whom a new group or transactional id counts, if the shards may store it.
+/// Names the user for whom a new group or transactional id counts.
 pub(in crate::api) fn with_user(
     question: thalweg_groups::Request,
     user: Option<&str>,
-    services: &Services,
 ) -> thalweg_groups::Request {
     match user {
-        Some(user) if services.metadata.image().metadata_version() >= OWNERS_SINCE => {
-            question.sent_by(user)
-        }
-        _ => question,
+        Some(user) => question.sent_by(user),
+        None => question,
     }
 }
 

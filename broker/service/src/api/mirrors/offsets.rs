@@ -1,13 +1,11 @@
 //! Commits the offsets that a group has in another cluster, with the rights of an ordinary commit.
 //!
 //! For a queue, the copier also sends the [entries](thalweg_queues) of the records above the
-//! offset. They become the queue's [save](thalweg_groups::Save), if the metadata version allows
-//! that.
+//! offset. They become the queue's [save](thalweg_groups::Save).
 
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use thalweg_cluster::WITNESSES_SINCE;
 use thalweg_groups::{CopyOffsets, QueueStart, Request};
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 use thalweg_queues::import_save;
@@ -39,12 +37,10 @@ impl Call for CopyGroup {
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
-            let has_imports = !self.entries.is_empty()
-                && services.metadata.image().metadata_version() >= WITNESSES_SINCE;
-            let copy = if has_imports {
-                run_blocking(|| self.with_saves()).await?
+            let copy = if self.entries.is_empty() {
+                self.copy
             } else {
-                self.without_entries()
+                run_blocking(|| self.with_saves()).await?
             };
             if copy.is_queue {
                 check_start(&services, &context, &copy.as_commit(), QueueStart::ResetOrCreate)
@@ -63,17 +59,6 @@ impl Call for CopyGroup {
 }
 
 impl CopyGroup {
-    /// Drops the entries, and the commit metadata that describes them. Otherwise the copier would
-    /// take them for stored, and not send them again after an upgrade.
-    fn without_entries(mut self) -> CopyOffsets {
-        for item in
-            self.copy.items.iter_mut().filter(|item| self.entries.contains_key(&item.partition))
-        {
-            item.metadata.clear();
-        }
-        self.copy
-    }
-
     fn with_saves(mut self) -> Result<CopyOffsets, Failure> {
         for item in &mut self.copy.items {
             let Some((entries, end)) = self.entries.remove(&item.partition) else { continue };

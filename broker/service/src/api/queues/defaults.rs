@@ -14,7 +14,7 @@ use thalweg_config::{
     DEAD_LETTER_COPY, DEAD_LETTER_ENABLE, DEAD_LETTER_TOPIC, EARLIEST_UNLESS_READ, GroupSettings,
     QUEUE_AUTO_CREATED, QUEUE_OFFSET_RESET,
 };
-use thalweg_groups::{GroupError, GroupKind, Request, ShardResponse};
+use thalweg_groups::{GroupError, GroupKind, Request, ShardResponse, check_queue_name};
 use thalweg_protocol::ErrorCode;
 
 use crate::api::groups::refused;
@@ -55,7 +55,7 @@ pub(super) async fn name_use(
     context: &Context,
     group: &str,
 ) -> Result<NameUse, Failure> {
-    services.groups.check_queue(group)?;
+    check_queue_name(group)?;
     match services.groups.ask(Request::Describe(group.to_owned()), context.timeout).await {
         Ok(ShardResponse::Described(it)) if it.kind == GroupKind::Queue => Ok(NameUse::Queue),
         Ok(ShardResponse::Described(it)) if it.members.is_empty() => Ok(NameUse::IdleGroup),

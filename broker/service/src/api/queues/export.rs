@@ -4,7 +4,6 @@
 //! The entries come from the [saves](thalweg_groups::Save) that the coordinator stores.
 
 use bytes::Bytes;
-use thalweg_cluster::WITNESSES_SINCE;
 use thalweg_groups::{ExportedSaves, Request, ShardResponse};
 use thalweg_protocol::{BrokerId, ErrorCode, Offset, TopicPartition};
 use thalweg_queues::export_saves;
@@ -60,10 +59,6 @@ impl Call for ExportQueue {
         let Self { group, marks_outdated } = self;
         let request = Request::ExportQueue(group.clone());
         let answer = services.groups.ask_current(&group, request, context.timeout);
-        // Until the cluster can no longer go back, its backups must stay readable for the earlier
-        // release.
-        let is_upgraded = services.metadata.image().metadata_version() >= WITNESSES_SINCE;
-        let bytes_max = if is_upgraded { ENTRIES_BYTES_MAX } else { 0 };
         Started::pending(async move {
             match answer.await {
                 Ok(ShardResponse::Exported(partitions)) => {
@@ -78,7 +73,7 @@ impl Call for ExportQueue {
                     {
                         return Err(outdated(&group));
                     }
-                    run_blocking(move || export(partitions, bytes_max)).await
+                    run_blocking(move || export(partitions)).await
                 }
                 other => Err(refused(other)),
             }
@@ -95,10 +90,10 @@ fn outdated(group: &str) -> Failure {
     Failure::new(ErrorCode::CoordinatorLoading, message)
 }
 
-fn export(partitions: Vec<ExportedSaves>, bytes_max: usize) -> Result<Vec<Exported>, Failure> {
+fn export(partitions: Vec<ExportedSaves>) -> Result<Vec<Exported>, Failure> {
     let mut bytes = 0;
     let export = |ExportedSaves { topic_partition, start, saves, is_outdated }| {
-        let entries = (bytes < bytes_max).then(|| export_saves(&saves)).transpose();
+        let entries = (bytes < ENTRIES_BYTES_MAX).then(|| export_saves(&saves)).transpose();
         let entries = entries.map_err(|error| {
             let message = format!(
                 "the saved state of the queue in {topic_partition} cannot be read ({error}); reset the queue"

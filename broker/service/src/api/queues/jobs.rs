@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use thalweg_cluster::WITNESSES_SINCE;
+use thalweg_groups::check_queue_name;
 use thalweg_protocol::native::{
     ChangeJobsRequest, ChangeJobsResponse, ChangedJob, JobAction, JobOutcome, ListJobsRequest,
     ListJobsResponse,
@@ -129,13 +129,7 @@ async fn run(
     topic_partition: TopicPartition,
     commands: Vec<Acknowledgement>,
 ) -> Result<Vec<QueueCommandReport>, Failure> {
-    services.groups.check_queue(group)?;
-    if services.metadata.image().metadata_version() < WITNESSES_SINCE {
-        let message = format!(
-            "commands for single jobs need metadata version {WITNESSES_SINCE}; upgrade all brokers, and run `thalweg cluster upgrade`"
-        );
-        return Err(Failure::new(ErrorCode::UnsupportedVersion, message));
-    }
+    check_queue_name(group)?;
     let request = Request {
         member: None,
         acknowledgements: commands.into_iter().map(|command| (topic_partition, command)).collect(),

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use thalweg_groups::check_queue_name;
 use thalweg_protocol::native::Verdict;
 use thalweg_protocol::{ErrorCode, TopicName, TopicPartition};
 use thalweg_queues::{Acknowledgement, Delivery, Fetch, QueueError, Request, Response};
@@ -86,7 +87,7 @@ impl Call for Receive {
 
     fn begin(self, Checked { services, mut context, .. }: Checked<Self>) -> Started<Received> {
         let Self { group, mut request } = self;
-        if let Err(error) = services.groups.check_queue(&group) {
+        if let Err(error) = check_queue_name(&group) {
             return Started::Ready(Err(error.into()));
         }
         limit(&mut request, &services, &context);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use thalweg_cluster::{Image, REGISTRY_SINCE, check_unprotected};
+use thalweg_cluster::{Image, check_unprotected};
 use thalweg_config::{is_protected, is_subject_of};
 use thalweg_protocol::native::{
     CallRegistryRequest, CallRegistryResponse, RegistryLeader, SCHEMAS_TOPIC,
@@ -138,20 +138,10 @@ async fn respond(
 
 /// The reason why this cluster has no registry of its own.
 fn unavailability(image: &Image) -> Option<Error> {
-    let version = image.metadata_version();
-    let message = if version < REGISTRY_SINCE {
-        format!(
-            "the schema registry needs metadata version {REGISTRY_SINCE}, but the cluster has version {version}: once all \
-             brokers run this release, raise it with `thalweg cluster upgrade`"
-        )
-    } else if image.topic_named(SCHEMAS_TOPIC).is_some_and(|topic| !topic.is_registry()) {
-        "the topic _schemas belongs to another schema registry; to take it over, stop that registry, and run \
-         `thalweg topic alter _schemas --config schema.registry=true`"
-            .to_owned()
-    } else {
-        return None;
-    };
-    Some(Code::NotPermitted.because(message))
+    let is_foreign = image.topic_named(SCHEMAS_TOPIC).is_some_and(|topic| !topic.is_registry());
+    let message = "the topic _schemas belongs to another schema registry; to take it over, stop that registry, and run \
+         `thalweg topic alter _schemas --config schema.registry=true`";
+    is_foreign.then(|| Code::NotPermitted.because(message.to_owned()))
 }
 
 /// Fails unless this broker leads `_schemas`.

@@ -77,8 +77,7 @@ impl Call for VerifyRemoteRequest {
                     partitions: vec![topic_partition],
                     reads_records: self.records,
                 };
-                // The damage is reported anyway. A cluster that is not upgraded yet refuses the
-                // request.
+                // The damage is reported anyway.
                 drop(services.metadata.execute(request, timeout / 4).await);
             }
             let caveat = services.tiering.locked().damage_caveat(&services.metadata.image());

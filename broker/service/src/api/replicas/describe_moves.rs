@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use thalweg_cluster::{
-    BalanceReport, BlockedMove, Image, MoveProgress, OPERATIONS_SINCE, Partition, Topic,
-};
+use thalweg_cluster::{BalanceReport, BlockedMove, Image, MoveProgress, Partition, Topic};
 use thalweg_protocol::native::{
     self, BalancerState, DescribeMovesRequest, DescribeMovesResponse, DescribedDrain, DescribedMove,
 };
@@ -29,11 +27,9 @@ impl Call for DescribeMovesRequest {
             let wait = REPORT_WAIT_MAX.min(context.timeout / 2);
             let report = services.metadata.describe_balance(wait).await.ok();
             let image = services.metadata.image();
-            let has_moves = image.metadata_version() >= OPERATIONS_SINCE;
-            let report = report.filter(|_| has_moves);
             let drains = image.draining().iter().map(|id| drain(&image, report.as_ref(), *id));
             let drains = drains.collect();
-            let balance = has_moves.then(|| image.settings().balance().to_string());
+            let balance = Some(image.settings().balance().to_string());
             // Take the view after the report, so that the view is at least as new.
             let view = Guard::new(&services, &context).view();
             let moves = view.topics().flat_map(|topic| {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use thalweg_cluster::request::{Elect, ElectLeaders};
-use thalweg_cluster::{Each, Image, MetadataError, MetadataHandle, OPERATIONS_SINCE, Partition};
+use thalweg_cluster::{Each, Image, MetadataError, MetadataHandle, Partition};
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, TopicPartition};
 use tokio::time::Instant;
 
@@ -87,8 +87,7 @@ async fn elect(
     timeout: Duration,
 ) -> Result<Each<BrokerId>, MetadataError> {
     let Election { partition, leader, unclean } = *election;
-    let has_pins = metadata.image().metadata_version() >= OPERATIONS_SINCE;
-    if has_pins && leader != BrokerId::NONE && !unclean {
+    if leader != BrokerId::NONE && !unclean {
         let leaders = vec![(partition, leader)];
         return metadata.execute(ElectLeaders { leaders, unclean, pin: true }, timeout).await;
     }

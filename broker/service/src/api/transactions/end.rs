@@ -72,13 +72,13 @@ where
     let user = context.user().map(str::to_owned);
     let timeout = context.timeout;
     let first = Request::Transaction(id.clone(), request(None));
-    let first = services.groups.ask(with_user(first, context.user(), &services), timeout);
+    let first = services.groups.ask(with_user(first, context.user()), timeout);
     async move {
         let mut answer = first.await;
         if matches!(answer, Ok(ShardResponse::NeedsProducerId)) {
             let fresh_id = services.metadata.producer_id_for(user.as_deref(), timeout).await?;
             let second = Request::Transaction(id, request(Some(fresh_id)));
-            let second = with_user(second, user.as_deref(), &services);
+            let second = with_user(second, user.as_deref());
             answer = services.groups.ask(second, timeout).await;
         }
         match answer {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use thalweg_cluster::{DEFAULTS_SINCE, MetadataHandle};
+use thalweg_cluster::MetadataHandle;
 use thalweg_partition::Follower;
 use thalweg_progress::GroupPosition;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs, TopicPartition};
@@ -71,19 +71,12 @@ impl Elsewhere {
         Self { me, metadata, leaders, reads: Semaphore::new(READS_AT_ONCE) }
     }
 
-    /// Whether no broker can be of release 0.2.0. Such brokers answer every question about the
-    /// latest offset with [`LogEnd::Records`].
-    fn are_all_upgraded(&self) -> bool {
-        self.metadata.image().metadata_version() >= DEFAULTS_SINCE
-    }
-
     /// Asks for the `wanted` ends of those partitions that other brokers lead.
     pub(super) async fn ends(
         &self,
         partitions: &[TopicPartition],
         wanted: &[LogEnd],
     ) -> RemoteLogEnds {
-        let wanted = if self.are_all_upgraded() { wanted } else { FOR_LAG };
         let image = self.metadata.image();
         let mut by_leader: BTreeMap<BrokerId, BTreeSet<TopicPartition>> = BTreeMap::new();
         for topic_partition in partitions {
@@ -131,9 +124,6 @@ impl Elsewhere {
         mut from: Offset,
         precision: TimePrecision,
     ) -> Option<TimestampMs> {
-        if !self.are_all_upgraded() {
-            return None;
-        }
         let _permit = self.reads.acquire().await.ok()?;
         let image = self.metadata.image();
         let reader = Follower { broker: self.me, epoch: image.broker(self.me)?.epoch };

@@ -6,7 +6,7 @@
 //! leaves out the last electable replica if its log cannot be opened. Such a log stays offline, and
 //! the next start that opens it reports it.
 
-use thalweg_cluster::{DEFAULTS_SINCE, Image};
+use thalweg_cluster::Image;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::{LogDir, RecoveryReport};
 
@@ -35,9 +35,6 @@ impl Assignment {
     /// The logs in `dir` that could not be opened, but may still be elected.
     pub(super) fn unreported(&self, dir: &LogDir, image: &Image) -> Vec<TopicPartition> {
         let me = self.options.broker;
-        if image.metadata_version() < DEFAULTS_SINCE {
-            return Vec::new();
-        }
         let here = image.partitions().filter(|(_, entry)| {
             entry.is_listed(me)
                 && entry.replica(me).is_some_and(|replica| replica.directory == dir.directory_id())

@@ -16,7 +16,7 @@
 
 use std::sync::Arc;
 
-use thalweg_cluster::{ControllerRequest, DISK_MOVES_SINCE, DirectoryChange};
+use thalweg_cluster::{ControllerRequest, DirectoryChange};
 use thalweg_partition::Partition;
 use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicPartition};
 use thalweg_safeguards::defects::{Defect, planted};
@@ -120,9 +120,7 @@ impl Assignment {
     /// Repeats a switch that the metadata has lost, because it was restored from an older copy.
     /// Returns false unless this broker has the only copy: other replicas are a better source.
     pub(super) fn repeat_lost_switch(&mut self, wanted: &WantedReplica) -> bool {
-        let may_be_lost = wanted.is_only_copy
-            && self.options.table.has_lost_metadata()
-            && self.done.metadata_version() >= DISK_MOVES_SINCE;
+        let may_be_lost = wanted.is_only_copy && self.options.table.has_lost_metadata();
         if !may_be_lost {
             return false;
         }

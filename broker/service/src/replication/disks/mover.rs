@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_cluster::{DISK_MOVES_SINCE, MetadataIndex};
+use thalweg_cluster::MetadataIndex;
 use thalweg_config::BrokerConfig;
 use thalweg_metrics::amount;
 use thalweg_partition::{Directory, Partition, PartitionError};
@@ -136,7 +136,7 @@ impl DiskMover {
         let table = &self.moves.table;
         let image = self.moves.metadata.image();
         let is_serving = image.broker(table.me()).is_some_and(|it| !it.fenced && !it.stopping);
-        if !is_serving || image.metadata_version() < DISK_MOVES_SINCE {
+        if !is_serving {
             return None;
         }
         let now = self.clock.now();

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_cluster::{DISK_MOVES_SINCE, DiskUsage, Image, MetadataHandle, Refusal};
+use thalweg_cluster::{DiskUsage, Image, MetadataHandle};
 use thalweg_partition::{Partition, PartitionTable};
 use thalweg_protocol::{DirectoryId, PartitionIndex, TopicPartition};
 use thalweg_runtime::Monotonic;
@@ -75,13 +75,8 @@ impl DiskMoves {
         }
     }
 
-    /// The log directory with this path, if the cluster's version has moves between disks.
+    /// The log directory with this path.
     pub fn directory(&self, path: &str) -> Result<&Arc<LogDir>, DiskMoveRefusal> {
-        let found = self.metadata.image().metadata_version();
-        if found < DISK_MOVES_SINCE {
-            let needed = DISK_MOVES_SINCE;
-            return Err(DiskMoveRefusal::NotUpgraded(Refusal::NotUpgraded { found, needed }));
-        }
         // Kafka's tools insist on absolute paths.
         let is_named = |own: &Path| {
             own == Path::new(path) || std::path::absolute(own).is_ok_and(|it| it == Path::new(path))

@@ -1,13 +1,10 @@
 //! The reasons for which a broker refuses a move between its disks, or the drain of a disk.
 
-use thalweg_cluster::Refusal;
 use thalweg_protocol::text::shell_word;
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DiskMoveRefusal {
-    #[error(transparent)]
-    NotUpgraded(Refusal),
     #[error("broker {broker} has no folder {path:?}; its folders are {known}")]
     UnknownFolder { broker: BrokerId, path: String, known: String },
     #[error("there is no partition {partition} of a topic {topic:?}")]
@@ -48,7 +45,6 @@ impl DiskMoveRefusal {
     /// The code for clients. A repetition would be refused, too.
     pub const fn code(&self) -> ErrorCode {
         match self {
-            Self::NotUpgraded(_) => ErrorCode::UnsupportedVersion,
             _ => ErrorCode::InvalidPlacement,
         }
     }

@@ -8,7 +8,6 @@
 use std::ops::Range;
 
 use futures_util::{StreamExt, stream};
-use thalweg_cluster::WITNESSES_SINCE;
 use thalweg_partition::Partition;
 use thalweg_protocol::Offset;
 use thalweg_safeguards::MutexExt;
@@ -67,12 +66,10 @@ async fn confirm(options: &TieringOptions, objects: &Objects, led: &Led, offsets
     objects.known_damage().note(topic_partition, &error);
 }
 
-/// Trailers suffice once this leader knows the damage that earlier leaders have found, and if the
-/// metadata can keep the suspicion by which an attachment has all records read.
+/// Trailers suffice once this leader knows the damage that earlier leaders have found.
 fn required_depth(options: &TieringOptions, led: &Led) -> Depth {
     let search = LossSearch::of(led, &options.report.locked().loss_searches);
-    let keeps_suspicions = options.metadata.image().metadata_version() >= WITNESSES_SINCE;
-    if search.is_compared && keeps_suspicions { Depth::Trailer } else { Depth::Records }
+    if search.is_compared { Depth::Trailer } else { Depth::Records }
 }
 
 fn confirm_unless_damaged(objects: &Objects, partition: &Partition, end: Offset) {

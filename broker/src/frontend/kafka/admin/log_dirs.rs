@@ -59,7 +59,6 @@ fn moved(
 
 const fn refusal_code(refusal: &DiskMoveRefusal) -> ErrorCode {
     match refusal {
-        DiskMoveRefusal::NotUpgraded(_) => ErrorCode::UNSUPPORTED_VERSION,
         DiskMoveRefusal::UnknownFolder { .. } => ErrorCode::LOG_DIR_NOT_FOUND,
         DiskMoveRefusal::UnknownPartition { .. } => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
         // Kafka's tool repeats the request until a move between brokers has added the replica.

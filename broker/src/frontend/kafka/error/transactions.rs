@@ -20,9 +20,6 @@
 //! | the coordinator has moved, or is loading | 19 | 16 or 14; 15 instead of 14 before version 2 | 16 or 14 | 16 or 14 |
 //! | the member is no longer current | | 22, 25 or 82 | | |
 //! | no right to write to the transactional id | 53 | 53 | 53 | 53 |
-//!
-//! Below metadata version 4, a transactional producer gets error 35, or 53 with librdkafka, which
-//! would try again after other errors.
 
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::kafka::{self, ApiKey};

@@ -13,16 +13,15 @@
 //! - A group without members and offsets: It is no longer listed or described. Deleting it succeeds
 //!   for ten minutes, unless its coordinator has moved. Kafka removes it within ten minutes.
 //! - Negative committed offsets: Stored and returned, as in Kafka. For lag, metrics and Thalweg's
-//!   own clients they mean "no offset". Those below -1 need metadata version 4. Earlier releases
-//!   would give them to Thalweg's own clients as positions.
+//!   own clients they mean "no offset".
 //! - Offsets of a deleted topic: `OffsetFetch` returns them for its name while the topic is in the
 //!   trash, and offset 0 for the same partitions of a topic that replaces it. For ten minutes, a
 //!   commit there counts as offset 0 if its leader epoch is that of the deleted topic. Kafka
 //!   returns no offset, and stores such a commit, so that consumers skip records.
-//! - Names of groups: Up to 32,767 bytes. Empty names, which only offsets can have, and those above
-//!   255 bytes need metadata version 4. The length times the partitions is at most 32 MiB in an
-//!   `OffsetCommit` or `OffsetDelete`, and 256 MiB in a group. Groups with names above 2,048 bytes
-//!   have no metrics of their own. Every stored offset and every line of metrics repeats the name.
+//! - Names of groups: Up to 32,767 bytes. Only offsets can have an empty name. The length times the
+//!   partitions is at most 32 MiB in an `OffsetCommit` or `OffsetDelete`, and 256 MiB in a group.
+//!   Groups with names above 2,048 bytes have no metrics of their own. Every stored offset and
+//!   every line of metrics repeats the name.
 //! - A pattern with `group.protocol=consumer`: It never matches `__consumer_offsets`. Clients
 //!   cannot read that topic.
 //! - A group that one `OffsetFetch` names twice: Error 42. `DescribeGroups` describes such a group

@@ -17,7 +17,7 @@ fn out_of_touch(other: OtherController) -> Symptoms {
 }
 
 fn quarantined(sickness: Sickness) -> Symptoms {
-    Symptoms { quarantine: Some(UnreadyReason::Quarantine(Some(sickness))), ..healthy() }
+    Symptoms { quarantine: Some(UnreadyReason::Quarantine(sickness)), ..healthy() }
 }
 
 /// The seconds, of the first thirty, at which connections are closed.

@@ -29,16 +29,15 @@ fn optional_tls() -> TlsConnector {
     TlsConnector::read(&BrokerConfig { tls, ..BrokerConfig::default() }, None).unwrap().unwrap()
 }
 
-/// Closes each connection that begins TLS, and responds to the others as a broker with these
-/// features.
-async fn close_tls(listener: TcpListener, features: Vec<String>) {
+/// Closes each connection that begins TLS, and responds to the others as a broker.
+async fn close_tls(listener: TcpListener) {
     let response = HandshakeResponse {
         cluster: ClusterId::NONE,
         broker: BrokerId::new(2),
         broker_epoch: BrokerEpoch::new(0),
         broker_version: String::new(),
         apis: Vec::new(),
-        features,
+        features: Vec::new(),
         mechanisms: Vec::new(),
         frame_bytes_max: 0,
         requests_in_flight_max: 0,
@@ -57,30 +56,25 @@ async fn close_tls(listener: TcpListener, features: Vec<String>) {
 }
 
 #[tokio::test]
-async fn closed_connection_means_no_tls_only_in_old_releases() {
+async fn closed_connection_leads_to_no_plain_call() {
     let tls = optional_tls();
-    for features in [Vec::new(), vec!["metadata-version-4".to_owned()]] {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        let is_old = features.is_empty();
-        tokio::spawn(close_tls(listener, features));
-        let dialing = Dialing {
-            host: "127.0.0.1",
-            address,
-            tls: Some(&tls),
-            purpose: Purpose::Broker,
-            caller: BrokerId::new(1),
-            deadline: Instant::now() + TIMEOUT,
-        };
-        // On a busy machine, a step may exceed its own time limit.
-        let dialed = loop {
-            match dialing.dial().await {
-                Err(Failed::Silent) if Instant::now() < dialing.deadline => {}
-                dialed => break dialed.map(drop),
-            }
-        };
-        let is_expected =
-            matches!((is_old, &dialed), (true, Ok(())) | (false, Err(Failed::Tls(_))));
-        assert!(is_expected, "{dialed:?}");
-    }
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(close_tls(listener));
+    let dialing = Dialing {
+        host: "127.0.0.1",
+        address,
+        tls: Some(&tls),
+        purpose: Purpose::Broker,
+        caller: BrokerId::new(1),
+        deadline: Instant::now() + TIMEOUT,
+    };
+    // On a busy machine, a step may exceed its own time limit.
+    let dialed = loop {
+        match dialing.dial().await {
+            Err(Failed::Silent) if Instant::now() < dialing.deadline => {}
+            dialed => break dialed.map(drop),
+        }
+    };
+    assert!(matches!(dialed, Err(Failed::Tls(_))), "{dialed:?}");
 }

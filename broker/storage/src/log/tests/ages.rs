@@ -13,7 +13,6 @@ fn at(hour: i64) -> TimestampMs {
 impl Fixture {
     fn keeping(hours: Option<i64>) -> Self {
         let mut fixture = Self::with(LogOptions { preallocate: false, ..LogOptions::default() });
-        fixture.dir.allow_append_times();
         fixture.keep(hours);
         fixture
     }
@@ -72,7 +71,6 @@ impl Fixture {
         self.log = None;
         self.disk.kill();
         self.dir = open_dir(&self.disk, &self.files, 0);
-        self.dir.allow_append_times();
         let opened = Log::open(&self.dir, partition(), self.options.clone(), at(hour));
         self.log = Some(opened.unwrap().0);
     }

@@ -11,7 +11,6 @@ const BUSY: i32 = 7;
 /// All recovery points are 1, but that of the busy partition has risen to 2 and 3.
 fn amended(disk: &SimDisk) -> Arc<LogDir> {
     let dir = open(disk).unwrap();
-    dir.allow_appended_checkpoints();
     dir.write_recovery_points(|| (0..ROWS).map(|number| mark(number, 1))).unwrap();
     assert!(store(&dir, 2) && store(&dir, 3));
     dir
@@ -55,15 +54,6 @@ fn written_bytes_follow_the_changed_rows() {
 }
 
 #[test]
-fn nothing_is_appended_without_permission() {
-    let disk = SimDisk::new(1);
-    amended(&disk);
-    let dir = open(&disk).unwrap();
-    assert!(store(&dir, 4) && store(&dir, 5));
-    assert_eq!(content(&disk).len(), FIRST_BYTES);
-}
-
-#[test]
 fn lower_offsets_deletions_and_stops_replace_the_file() {
     let changes: [fn(&LogDir); 4] = [
         |dir| assert!(store(dir, 2)),
@@ -93,7 +83,6 @@ fn interrupted_amendment_leaves_the_old_or_the_new_value() {
             }
             let dir = open(&disk).unwrap();
             assert!([3, 4].contains(&stored(&dir)), "seed {seed}");
-            dir.allow_appended_checkpoints();
             assert!(store(&dir, 4));
             fail_power(&disk);
             assert_eq!(stored(&open(&disk).unwrap()), 4, "seed {seed}");

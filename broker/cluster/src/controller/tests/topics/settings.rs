@@ -1,11 +1,11 @@
-//! Settings of topics: the values in force, the values that count as set, and the metadata version
-//! that they need.
+//! Settings of topics: the values in force, the values that count as set, and those of old
+//! metadata.
 
 use thalweg_config::TopicOverrides;
 
 use super::*;
-use crate::controller::{OFFSETS_TOPIC, TopicSettings};
-use crate::metadata::record::{OPERATIONS_SINCE, QUORUM_SINCE};
+use crate::controller::{OFFSETS_TOPIC, TopicSettings, configs};
+use crate::metadata::record::QUORUM_SINCE;
 
 const MINIMUM: &str = "min.insync.replicas";
 
@@ -16,11 +16,16 @@ fn text<'a>(entries: impl IntoIterator<Item = (&'a String, &'a String)>) -> Stri
 }
 
 impl ControllerCluster {
-    /// A cluster that a broker of the earlier release may still join.
-    fn before_upgrade(brokers: i32) -> Self {
-        let mut cluster = Self::of(0);
-        cluster.rules.metadata_version_first = QUORUM_SINCE;
-        (1..=brokers).for_each(|broker| cluster.add_live_broker(broker));
+    /// A migrated cluster whose only topic has these entries from release 0.1.0.
+    fn with_old_settings(replicas: i16, entries: &[(&str, &str)]) -> Self {
+        let mut cluster = Self::of(3);
+        cluster.create(new_topic("t", 1, replicas));
+        let stored = entries.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+        let topic = cluster.image.topics().next().unwrap();
+        let record = configs::record(topic, &stored.collect()).unwrap();
+        cluster.image.replay(&record).unwrap();
+        cluster.store_in_version(QUORUM_SINCE);
+        cluster.migrate();
         cluster
     }
 
@@ -153,81 +158,16 @@ fn flush_messages_makes_replicas_sync() {
 
 #[test]
 fn groups_get_the_default_minimum_as_replicas_catch_up() {
-    for mut cluster in [ControllerCluster::of(1), ControllerCluster::before_upgrade(1)] {
-        cluster.default_minimum("3");
-        cluster.create(NewTopic { internal: true, ..new_topic(OFFSETS_TOPIC, 1, 1) });
-        cluster.add_live_broker(2);
-        cluster.add_live_broker(3);
-        assert_eq!(cluster.minimum_in_force(), 1);
-        cluster.propose(&[1, 2], &[]).unwrap();
-        assert_eq!(cluster.minimum_in_force(), 2);
-        cluster.propose(&[1, 2, 3], &[]).unwrap();
-        // The earlier version does not remember the default.
-        let is_upgraded = cluster.image.metadata_version() >= OPERATIONS_SINCE;
-        assert_eq!(cluster.minimum_in_force(), if is_upgraded { 3 } else { 2 });
-    }
-}
-
-#[test]
-fn values_that_the_earlier_release_refuses_need_the_upgrade() {
-    let values = [
-        ("flush.messages", "10000"),
-        ("internal.segment.bytes", "200"),
-        ("local.retention.ms", "1000"),
-        ("max.message.bytes", "127"),
-        ("max.message.bytes", "104853505"),
-        ("message.downconversion.enable", "true"),
-        ("message.format.version", "3.0-IV1"),
-        ("message.timestamp.difference.max.ms", "5"),
-        (MINIMUM, "2"),
-        ("remote.log.copy.disable", "true"),
-        ("retention.bytes", "-2"),
-        ("segment.bytes", "1023"),
-    ];
-    let mut cluster = ControllerCluster::before_upgrade(1);
-    for (key, value) in values {
-        let refusal = create(&mut cluster, with_config(key, value)).unwrap_err();
-        assert_eq!(refusal.code(), ErrorCode::InvalidConfig);
-        let message = refusal.to_string();
-        assert!(message.starts_with(&format!("topic t: {key}={value} ")), "{message}");
-        assert!(message.contains("`thalweg cluster upgrade`"), "{message}");
-    }
-    cluster.submit(&ControllerRequest::Upgrade { version: OPERATIONS_SINCE }).unwrap();
-    for (key, value) in values {
-        create(&mut cluster, with_config(key, value)).unwrap();
-    }
-}
-
-#[test]
-fn setting_for_dead_letters_waits_for_queues() {
-    let mut cluster = ControllerCluster::before_upgrade(1);
-    let topic = || with_config("errors.deadletterqueue.group.enable", "true");
-    cluster.submit(&ControllerRequest::Upgrade { version: OPERATIONS_SINCE }).unwrap();
-    assert!(matches!(create(&mut cluster, topic()), Err(Refusal::ConfigNotUpgraded { .. })));
-    cluster.submit(&ControllerRequest::Upgrade { version: crate::QUEUES_SINCE }).unwrap();
-    create(&mut cluster, topic()).unwrap();
-}
-
-#[test]
-fn settings_of_kafka_4_4_wait_for_the_upgrade() {
-    for key in ["max.decompressed.message.bytes", "remote.copy.lag.bytes", "remote.copy.lag.ms"] {
-        let mut cluster = ControllerCluster::before_upgrade(1);
-        cluster.submit(&ControllerRequest::Upgrade { version: crate::WITNESSES_SINCE }).unwrap();
-        let refused = create(&mut cluster, with_config(key, "1"));
-        assert!(matches!(refused, Err(Refusal::ConfigNotUpgraded { .. })), "{key}");
-        cluster.submit(&ControllerRequest::Upgrade { version: crate::MAINTENANCE_SINCE }).unwrap();
-        create(&mut cluster, with_config(key, "1")).unwrap();
-    }
-}
-
-#[test]
-fn validation_waits_for_the_upgrade() {
-    let mut cluster = ControllerCluster::before_upgrade(1);
-    let topic = || with_config("redpanda.value.schema.id.validation", "true");
-    cluster.submit(&ControllerRequest::Upgrade { version: crate::WITNESSES_SINCE }).unwrap();
-    assert!(matches!(create(&mut cluster, topic()), Err(Refusal::ConfigNotUpgraded { .. })));
-    cluster.submit(&ControllerRequest::Upgrade { version: crate::MAINTENANCE_SINCE }).unwrap();
-    create(&mut cluster, topic()).unwrap();
+    let mut cluster = ControllerCluster::of(1);
+    cluster.default_minimum("3");
+    cluster.create(NewTopic { internal: true, ..new_topic(OFFSETS_TOPIC, 1, 1) });
+    cluster.add_live_broker(2);
+    cluster.add_live_broker(3);
+    assert_eq!(cluster.minimum_in_force(), 1);
+    cluster.propose(&[1, 2], &[]).unwrap();
+    assert_eq!(cluster.minimum_in_force(), 2);
+    cluster.propose(&[1, 2, 3], &[]).unwrap();
+    assert_eq!(cluster.minimum_in_force(), 3);
 }
 
 #[test]
@@ -250,30 +190,23 @@ fn validation_begins_only_with_the_built_in_registry() {
 }
 
 #[test]
-fn settings_keep_their_earlier_form_until_the_upgrade() {
-    let mut cluster = ControllerCluster::before_upgrade(3);
-    cluster.create(new_topic("t", 1, 3));
-    let never = Some("9223372036854775807");
-    let changes = [("flush.messages", never), ("preallocate", Some(" FALSE"))];
-    alter(&mut cluster, change(None, &changes)).unwrap();
-    let stored = "durability=replicated min.insync.replicas=2 preallocate=false";
-    assert_eq!(cluster.stored_settings(), stored);
-    assert!(matches!(cluster.replicate(1), Err(Refusal::ConfigNotUpgraded { .. })));
-
-    cluster.submit(&ControllerRequest::Upgrade { version: OPERATIONS_SINCE }).unwrap();
+fn old_value_counts_as_set_unless_it_is_the_default() {
+    let stored = [("durability", "replicated"), (MINIMUM, "2"), ("preallocate", "false")];
+    let mut cluster = ControllerCluster::with_old_settings(3, &stored);
     assert_eq!(cluster.own_settings(), "durability=replicated preallocate=false");
     alter(&mut cluster, change(None, &[(MINIMUM, Some("2"))])).unwrap();
-    assert_eq!(cluster.own_settings(), stored);
+    assert_eq!(
+        cluster.own_settings(),
+        "durability=replicated min.insync.replicas=2 preallocate=false"
+    );
 }
 
 #[test]
 fn flush_messages_from_before_the_upgrade_can_be_reset() {
     let never = Some("9223372036854775807");
     for is_set_again in [false, true] {
-        let mut cluster = ControllerCluster::before_upgrade(3);
-        cluster.create(new_topic("t", 1, 3));
-        alter(&mut cluster, change(None, &[("flush.messages", never)])).unwrap();
-        cluster.submit(&ControllerRequest::Upgrade { version: OPERATIONS_SINCE }).unwrap();
+        let stored = [("durability", "replicated"), (MINIMUM, "2")];
+        let mut cluster = ControllerCluster::with_old_settings(3, &stored);
         if is_set_again {
             alter(&mut cluster, change(None, &[("flush.messages", never)])).unwrap();
             assert_eq!(cluster.own_settings(), "flush.messages=9223372036854775807");
@@ -283,15 +216,11 @@ fn flush_messages_from_before_the_upgrade_can_be_reset() {
     }
 }
 
+/// Release 0.1.0 kept the minimum when it removed a broker.
 #[test]
-fn upgrade_limits_a_minimum_above_the_replicas() {
-    let mut cluster = ControllerCluster::before_upgrade(2);
-    cluster.create(NewTopic { replication_factor: Some(2), ..with_config(MINIMUM, "2") });
-    cluster.fence(2);
-    let request = ControllerRequest::RemoveBroker { broker: id(2), accept_loss: false };
-    cluster.submit(&request).unwrap();
-    assert_eq!((cluster.partition(0).replicas.len(), cluster.minimum_in_force()), (1, 2));
-    cluster.submit(&ControllerRequest::Upgrade { version: OPERATIONS_SINCE }).unwrap();
+fn migration_limits_a_minimum_above_the_replicas() {
+    let stored = [("durability", "synced"), (MINIMUM, "2")];
+    let cluster = ControllerCluster::with_old_settings(1, &stored);
     assert_eq!(cluster.minimum_in_force(), 1);
     assert_eq!(cluster.own_settings(), "durability=synced min.insync.replicas=2");
 }

@@ -348,16 +348,3 @@ fn refused_join_converts_nothing() {
     tester.ask(Request::Heartbeat(invalid)).unwrap_err();
     assert_eq!(tester.describe().kind, GroupKind::Classic);
 }
-
-#[test]
-fn protocols_do_not_mix_before_the_upgrade() {
-    for (first, second) in [(Style::Eager, Style::Newer), (Style::Newer, Style::Eager)] {
-        let (mut tester, _) = settled(&[first]);
-        let request = Client::new("n", second).request(tester.topic);
-        let mut round = with_context(&tester.world, tester.now, |context| {
-            tester.state.round(vec![request], &GroupContext { has_maintenance: false, ..*context })
-        });
-        assert_eq!(round.records, []);
-        assert!(round.answers.remove(0).unwrap_err().to_string().contains("below 7"));
-    }
-}

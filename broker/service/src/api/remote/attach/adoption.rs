@@ -1,7 +1,6 @@
 //! The findings of an adopted catalog about access, settings, schemas, transactions and kept
 //! records.
 
-use thalweg_storage::object::PendingMarker;
 use thalweg_verdicts::table::attach as codes;
 use thalweg_verdicts::{Finding, Subject, Verdict};
 
@@ -70,11 +69,7 @@ fn add_markers(verdict: &mut Verdict, adoption: &Adoption) {
         let code = match &check.result {
             Err(Unfinished::TimedOut) => codes::SLOW_TRANSACTIONS,
             Err(_) => codes::UNREAD_TRANSACTIONS,
-            Ok(markers) if markers.is_empty() || !adoption.drops_markers => continue,
-            Ok(markers) if *markers == [PendingMarker::UNKNOWN_COMMITS] => {
-                codes::POSSIBLE_TRANSACTIONS
-            }
-            Ok(_) => codes::OPEN_TRANSACTIONS,
+            Ok(_) => continue,
         };
         verdict.add(Finding::new(code, check.subject()));
     }

@@ -9,8 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use thalweg_cluster::{
-    AttachOrder, Attachment, Catalog, CatalogName, Image, KnownCatalog, WITNESSES_SINCE,
-    rule_on_attach,
+    AttachOrder, Attachment, Catalog, CatalogName, Image, KnownCatalog, rule_on_attach,
 };
 use thalweg_config::AccessMode;
 use thalweg_protocol::ErrorCode;
@@ -134,7 +133,7 @@ impl Collector<'_> {
         let mut failure = Failure::from(refusal);
         let unread: i64 = checks.iter().map(BlockCheck::unread_offsets).sum();
         if nears_end && unread < unread_before {
-            // Clients repeat the request after this code. Those of 0.3.0 show the message instead.
+            // Clients repeat the request after this code.
             failure.code = ErrorCode::ChecksUnfinished;
         }
         Err(failure)
@@ -150,16 +149,14 @@ impl Collector<'_> {
         let schemas = in_time(self.timeout, check_schemas(self.services, store, catalog)).await?;
         let topics = TopicChanges::of(catalog, image, &self.services.defaults().topics());
         let kept = self.find_kept(catalog).await;
-        let drops_markers = image.metadata_version() < WITNESSES_SINCE;
-        // Markers that this cluster keeps matter only to the action.
-        let needs_markers = drops_markers || !self.validate_only;
         let mut markers = Vec::new();
-        if catalog.image().metadata_version() < WITNESSES_SINCE && needs_markers {
+        // The markers matter only to the action.
+        if !catalog.lists_markers() && !self.validate_only {
             markers = self.find_markers(continued).await;
         }
         let opens_records =
             catalog.is_protected() && self.services.config.access.mode() != AccessMode::Enforce;
-        Ok(Adoption { topics, schemas, kept, markers, drops_markers, opens_records })
+        Ok(Adoption { topics, schemas, kept, markers, opens_records })
     }
 
     async fn find_kept(&self, catalog: &Catalog) -> KeptRecords {

@@ -53,8 +53,6 @@ pub(super) struct Adoption {
     pub(super) kept: KeptRecords,
     /// The markers that the objects show, if the catalog is too old to list them.
     pub(super) markers: Vec<Check<Vec<PendingMarker>>>,
-    /// Whether this cluster's metadata version is too low to keep such markers.
-    pub(super) drops_markers: bool,
     /// Whether the catalog's cluster is protected, and this broker checks no rights.
     pub(super) opens_records: bool,
 }

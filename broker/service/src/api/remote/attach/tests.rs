@@ -246,16 +246,13 @@ fn markers_matter_if_they_are_unknown_or_dropped() {
     let unknown = PendingMarker::UNKNOWN_COMMITS;
     let pair = ProducerPair { id: ProducerId::new(4), ..unknown.pair };
     let known = PendingMarker { pair, ..unknown };
-    for (result, drops_markers, expected) in [
-        (Ok(vec![known]), false, None),
-        (Ok(Vec::new()), true, None),
-        (Ok(vec![known, unknown]), true, Some(attach::OPEN_TRANSACTIONS)),
-        (Ok(vec![unknown]), true, Some(attach::POSSIBLE_TRANSACTIONS)),
-        (Err(Unfinished::Failed), false, Some(attach::UNREAD_TRANSACTIONS)),
-        (Err(Unfinished::TimedOut), false, Some(attach::SLOW_TRANSACTIONS)),
+    for (result, expected) in [
+        (Ok(vec![known, unknown]), None),
+        (Err(Unfinished::Failed), Some(attach::UNREAD_TRANSACTIONS)),
+        (Err(Unfinished::TimedOut), Some(attach::SLOW_TRANSACTIONS)),
     ] {
         let markers = vec![check(result)];
-        let found = adoption_codes(Adoption { markers, drops_markers, ..Adoption::default() });
+        let found = adoption_codes(Adoption { markers, ..Adoption::default() });
         assert_eq!(found, Vec::from_iter(expected));
     }
 }

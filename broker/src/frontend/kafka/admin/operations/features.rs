@@ -1,7 +1,7 @@
 //! Shows the metadata version as a feature of the cluster, and raises it. The features of
-//! transactions and share groups follow from it.
+//! transactions and share groups are constant.
 
-use thalweg_cluster::{METADATA_VERSION, OPERATIONS_SINCE, QUEUES_SINCE};
+use thalweg_cluster::METADATA_VERSION;
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::kafka::ApiKey;
 use thalweg_protocol::kafka::api_versions::{
@@ -53,12 +53,8 @@ pub(in crate::frontend::kafka) fn with_features(
         });
     };
     add(FEATURE, level, METADATA_VERSION.cast_signed());
-    if view.metadata_version() >= OPERATIONS_SINCE {
-        add(TRANSACTIONS_FEATURE, TRANSACTIONS_LEVEL, TRANSACTIONS_LEVEL);
-    }
-    if view.metadata_version() >= QUEUES_SINCE {
-        add(SHARE_FEATURE, SHARE_LEVEL, SHARE_LEVEL);
-    }
+    add(TRANSACTIONS_FEATURE, TRANSACTIONS_LEVEL, TRANSACTIONS_LEVEL);
+    add(SHARE_FEATURE, SHARE_LEVEL, SHARE_LEVEL);
     response
 }
 
