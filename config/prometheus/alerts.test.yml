@@ -377,7 +377,7 @@ tests:
   - name: ThalwegCorruptReads is silent
     interval: 1m
     input_series:
-      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="native",request="fetch",code="OffsetOutOfRange"}'
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",protocol="native",request="fetch",code="OffsetOutOfRange"}'
         values: '5x120'
     alert_rule_test:
       - eval_time: 90m
@@ -387,7 +387,7 @@ tests:
   - name: ThalwegCorruptReads rings
     interval: 1m
     input_series:
-      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="native",request="fetch",code="Corrupt"}'
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",protocol="native",request="fetch",code="Corrupt"}'
         values: '1x120'
     alert_rule_test:
       - eval_time: 90m
@@ -458,11 +458,11 @@ tests:
   - name: ThalwegProduceSlow is silent
     interval: 1m
     input_series:
-      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="native",request="produce",le="0.005"}'
+      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",protocol="native",request="produce",le="0.005"}'
         values: '0+100x120'
-      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="native",request="produce",le="1"}'
+      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",protocol="native",request="produce",le="1"}'
         values: '0+100x120'
-      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="native",request="produce",le="+Inf"}'
+      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",protocol="native",request="produce",le="+Inf"}'
         values: '0+100x120'
     alert_rule_test:
       - eval_time: 90m
@@ -472,11 +472,11 @@ tests:
   - name: ThalwegProduceSlow rings
     interval: 1m
     input_series:
-      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="kafka",request="Produce",le="0.005"}'
+      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",protocol="kafka",request="Produce",le="0.005"}'
         values: '0+90x120'
-      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="kafka",request="Produce",le="1"}'
+      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",protocol="kafka",request="Produce",le="1"}'
         values: '0+100x120'
-      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",door="kafka",request="Produce",le="+Inf"}'
+      - series: 'thalweg_request_seconds_bucket{job="thalweg",instance="one",protocol="kafka",request="Produce",le="+Inf"}'
         values: '0+100x120'
     alert_rule_test:
       - eval_time: 90m
@@ -529,9 +529,9 @@ tests:
   - name: ThalwegErrors is silent
     interval: 1m
     input_series:
-      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="native",request="fetch",code="OffsetOutOfRange"}'
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",protocol="native",request="fetch",code="OffsetOutOfRange"}'
         values: '0+50x120'
-      - series: 'thalweg_requests_total{job="thalweg",instance="one",door="native",request="fetch"}'
+      - series: 'thalweg_requests_total{job="thalweg",instance="one",protocol="native",request="fetch"}'
         values: '0+100x120'
     alert_rule_test:
       - eval_time: 90m
@@ -541,9 +541,9 @@ tests:
   - name: ThalwegErrors rings
     interval: 1m
     input_series:
-      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="native",request="produce",code="NotEnoughReplicas"}'
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",protocol="native",request="produce",code="NotEnoughReplicas"}'
         values: '0+5x120'
-      - series: 'thalweg_requests_total{job="thalweg",instance="one",door="native",request="produce"}'
+      - series: 'thalweg_requests_total{job="thalweg",instance="one",protocol="native",request="produce"}'
         values: '0+100x120'
     alert_rule_test:
       - eval_time: 90m
@@ -560,9 +560,9 @@ tests:
   - name: ThalwegWritesRefused is silent
     interval: 1m
     input_series:
-      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="kafka",request="Produce",code="NotLeader"}'
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",protocol="kafka",request="Produce",code="NotLeader"}'
         values: '0+50x120'
-      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="kafka",request="Produce",code="BatchTooLarge"}'
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",protocol="kafka",request="Produce",code="BatchTooLarge"}'
         values: '1x86 500x34'
     alert_rule_test:
       - eval_time: 90m
@@ -575,9 +575,9 @@ tests:
   - name: ThalwegWritesRefused rings
     interval: 1m
     input_series:
-      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="kafka",request="Produce",code="BatchTooLarge"}'
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",protocol="kafka",request="Produce",code="BatchTooLarge"}'
         values: '_x60 1+1x60'
-      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",door="native",request="produce",code="InvalidRecord"}'
+      - series: 'thalweg_request_errors_total{job="thalweg",instance="one",protocol="native",request="produce",code="InvalidRecord"}'
         values: '0+30x120'
     alert_rule_test:
       - eval_time: 90m
@@ -693,7 +693,7 @@ tests:
   - name: ThalwegMalformedRequests is silent
     interval: 1m
     input_series:
-      - series: 'thalweg_malformed_requests_total{job="thalweg",instance="one",door="native"}'
+      - series: 'thalweg_malformed_requests_total{job="thalweg",instance="one",protocol="native"}'
         values: '7x120'
     alert_rule_test:
       - eval_time: 90m
@@ -703,7 +703,7 @@ tests:
   - name: ThalwegMalformedRequests rings
     interval: 1m
     input_series:
-      - series: 'thalweg_malformed_requests_total{job="thalweg",instance="one",door="native"}'
+      - series: 'thalweg_malformed_requests_total{job="thalweg",instance="one",protocol="native"}'
         values: '0+120x120'
     alert_rule_test:
       - eval_time: 90m
@@ -711,7 +711,7 @@ tests:
         exp_alerts:
           - exp_labels:
               severity: ticket
-              door: native
+              protocol: native
               instance: one
               job: thalweg
             exp_annotations:

@@ -207,7 +207,7 @@ groups:
           description: '{{ $value | humanizePercentage }} of its descriptors are in use.'
 
       - alert: ThalwegMalformedRequests
-        expr: 'sum by (job, instance, door) (rate(thalweg_malformed_requests_total[5m])) > 1'
+        expr: 'sum by (job, instance, protocol) (rate(thalweg_malformed_requests_total[5m])) > 1'
         for: 10m
         labels:
           severity: ticket

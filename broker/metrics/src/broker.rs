@@ -125,7 +125,7 @@ declare_metrics! {
             "Changes of the metadata that wait to be made.";
         pub metadata_lost: Gauge = "thalweg_metadata_lost", Count, [],
             "1 while retention and compaction are off because the metadata has lost changes.";
-        pub metadata_replay_failures: Counter = "thalweg_metadata_misfits_total", Count, [],
+        pub metadata_replay_failures: Counter = "thalweg_metadata_skipped_entries_total", Count, [],
             "Metadata entries that all brokers have skipped because they did not fit: each one is a defect.";
         pub differing_defaults: Gauge = "thalweg_differing_defaults", Count, [],
             "Defaults for topics in which the brokers differ, plus one if a change that keeps less awaits its confirmation; `thalweg cluster check` names them.";
@@ -192,8 +192,8 @@ impl Metrics {
     }
 
     /// One kind of request of one protocol, such as `("native", "produce")`.
-    pub fn request(&self, door: &'static str, request: &'static str) -> Arc<RequestMetrics> {
-        let metrics = RequestMetrics::new(&self.registry, door, request);
+    pub fn request(&self, protocol: &'static str, request: &'static str) -> Arc<RequestMetrics> {
+        let metrics = RequestMetrics::new(&self.registry, protocol, request);
         if !self.lazy_request_histograms {
             metrics.times();
         }

@@ -45,7 +45,7 @@ declare_metrics! {
     /// The open connections of clients of one protocol.
     #[derive(Debug)]
     pub struct OpenConnections {
-        gauge: Gauge = "thalweg_client_connections", Count, ["door"],
+        gauge: Gauge = "thalweg_client_connections", Count, ["protocol"],
             "Open connections of clients, by protocol.";
     } with {
         count: AtomicU32,
@@ -74,7 +74,9 @@ struct UsedVersion {
 
 impl ClientMetrics {
     pub(crate) fn new(registry: &Registry) -> Self {
-        let open = |door| Arc::new(OpenConnections::register(registry, &[door], AtomicU32::new(0)));
+        let open = |protocol| {
+            Arc::new(OpenConnections::register(registry, &[protocol], AtomicU32::new(0)))
+        };
         Self::register(registry, &[], Mutex::default(), open("native"), open("kafka"))
     }
 

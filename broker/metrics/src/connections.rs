@@ -34,8 +34,8 @@ const CLOSE_REASONS: [&str; 22] = [
     "user_connections_max",
 ];
 
-/// The protocols that listeners serve, by the released label `door`.
-const DOORS: [&str; 2] = ["kafka", "native"];
+/// The protocols that listeners serve.
+const PROTOCOLS: [&str; 2] = ["kafka", "native"];
 
 declare_metrics! {
     /// Connections of all listeners of one broker.
@@ -72,8 +72,8 @@ declare_metrics! {
             "Memory of large answers that clients have not read yet, without records.";
         pub answer_memory_max_bytes: Gauge = "thalweg_answer_memory_max_bytes", Bytes, [],
             "What `limits.answer_memory_bytes_max` allows them.";
-        malformed for DOORS: Labelled<Counter> =
-            "thalweg_malformed_requests_total", Count, ["door"],
+        malformed for PROTOCOLS: Labelled<Counter> =
+            "thalweg_malformed_requests_total", Count, ["protocol"],
             "Requests that could not be read.";
     } with {
         pub clients: Arc<ClientMetrics>,
@@ -110,7 +110,7 @@ impl ConnectionMetrics {
     }
 
     /// A request could not be decoded.
-    pub fn malformed(&self, door: &'static str) {
-        self.malformed.get(&[door]).increment(1);
+    pub fn malformed(&self, protocol: &'static str) {
+        self.malformed.get(&[protocol]).increment(1);
     }
 }

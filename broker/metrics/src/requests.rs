@@ -11,21 +11,21 @@ use thalweg_runtime::metrics::{Histogram, Labelled, Registry, UnderWay};
 use crate::buckets::{LATENCIES, PARTS};
 
 declare_metrics! {
-    /// One kind of request of one protocol, which the released label `door` names.
+    /// One kind of request of one protocol.
     #[derive(Debug)]
     pub struct RequestMetrics {
-        answered: Counter = "thalweg_requests_total", Count, ["door", "request"],
+        answered: Counter = "thalweg_requests_total", Count, ["protocol", "request"],
             "Requests that were answered, or completed for a client that wants no answer.";
         error_series: Labelled<Counter> =
-            "thalweg_request_errors_total", Count, ["door", "request", "code"],
+            "thalweg_request_errors_total", Count, ["protocol", "request", "code"],
             "Errors in answers, one for each partition or topic that failed.";
         time_series: Labelled<Histogram> =
-            "thalweg_request_seconds", Seconds in LATENCIES, ["door", "request"],
+            "thalweg_request_seconds", Seconds in LATENCIES, ["protocol", "request"],
             "From the whole request read to the last byte of its answer handed to the socket.";
         phase_series: Labelled<Histogram> =
-            "thalweg_request_phase_seconds", Seconds in PARTS, ["door", "request", "phase"],
+            "thalweg_request_phase_seconds", Seconds in PARTS, ["protocol", "request", "phase"],
             "The time of requests by phase: queue, handling, waiting, sending.";
-        waiting: Gauge = "thalweg_requests_waiting", Count, ["door", "request"],
+        waiting: Gauge = "thalweg_requests_waiting", Count, ["protocol", "request"],
             "Requests in flight that wait for a commit, for records, for a disk or for the metadata.";
     } with {
         /// In the order of [`ErrorCode::ALL`], then one for unknown codes. Most are created with
@@ -73,9 +73,9 @@ pub enum Phase {
 const PHASES: [&str; 4] = ["queue", "handling", "waiting", "sending"];
 
 impl RequestMetrics {
-    pub(crate) fn new(registry: &Registry, door: &'static str, request: &'static str) -> Self {
+    pub(crate) fn new(registry: &Registry, protocol: &'static str, request: &'static str) -> Self {
         let errors = (0..=ErrorCode::ALL.len()).map(|_| OnceLock::new()).collect();
-        let metrics = Self::register(registry, &[door, request], errors, OnceLock::new());
+        let metrics = Self::register(registry, &[protocol, request], errors, OnceLock::new());
         for code in WATCHED_CODES {
             metrics.errors(code);
         }

@@ -57,7 +57,7 @@ pub(crate) enum Work {
 }
 
 impl Frontend {
-    /// The protocol's name in the metrics (label `door`).
+    /// The protocol's name in the metrics.
     pub(crate) const fn label(self) -> &'static str {
         match self {
             Self::Native => "native",

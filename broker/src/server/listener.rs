@@ -355,7 +355,7 @@ fn report(
                 tracing::debug!(%peer, reason = %closed, "connection closed");
             } else if let Some(suppressed) = listener.log_limiter.permit(now) {
                 // JSON logs of earlier releases have this name.
-                tracing::warn!(%peer, reason = %closed, unsaid = suppressed, "connection closed");
+                tracing::warn!(%peer, reason = %closed, suppressed, "connection closed");
             }
         }
     }

@@ -112,8 +112,8 @@ async fn only_used_apis_have_metrics() {
     let fixture = Fixture::start();
     KafkaClient::connect(&fixture).await.call(3, &software("kcat", "1")).await;
     let text = metrics(&fixture).await;
-    assert!(text.contains("door=\"kafka\",request=\"ApiVersions\""), "{text}");
-    assert!(!text.contains("door=\"kafka\",request=\"Produce\""), "{text}");
+    assert!(text.contains("protocol=\"kafka\",request=\"ApiVersions\""), "{text}");
+    assert!(!text.contains("protocol=\"kafka\",request=\"Produce\""), "{text}");
 }
 
 /// franz-go takes the oldest missing API for the age of the broker.

@@ -54,7 +54,7 @@ async fn malformed_request_ends_its_connection() {
     client.send_bytes(&vec![frame(ApiKey::ListGroups, 3, &[0, 0]).into()]).await;
     client.closed().await;
     let counted =
-        format!("thalweg_malformed_requests_total{{door=\"kafka\"}} {}", malformed.len() + 1);
+        format!("thalweg_malformed_requests_total{{protocol=\"kafka\"}} {}", malformed.len() + 1);
     // Connections are counted just after their end.
     until_async("the closed connection is counted", async || {
         metrics(&fixture).await.contains(&counted)

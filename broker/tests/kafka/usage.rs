@@ -25,7 +25,7 @@ async fn old_clients_can_be_found_by_their_requests() {
         "thalweg_kafka_requests_total{request=\"ApiVersions\",version=\"3\",software=\"librdkafka\"} 1",
         "thalweg_kafka_requests_total{request=\"Metadata\",version=\"4\",software=\"librdkafka\"} 1",
         "thalweg_kafka_requests_total{request=\"Metadata\",version=\"4\",software=\"(unknown)\"} 1",
-        "thalweg_client_connections{door=\"kafka\"} 2",
+        "thalweg_client_connections{protocol=\"kafka\"} 2",
     ] {
         assert!(text.lines().any(|it| it == line), "{line} is missing: {text}");
     }

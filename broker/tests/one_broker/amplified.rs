@@ -113,7 +113,8 @@ async fn fetch_with_many_repeated_partitions() {
     let mut writer = Connection::greeted(&fixture.address()).await;
     reader.send(&request(1, &fetch)).await;
     until_async("the fetch waits", async || {
-        figure(&fixture, "thalweg_requests_waiting{door=\"native\",request=\"fetch\"").await >= 1.0
+        figure(&fixture, "thalweg_requests_waiting{protocol=\"native\",request=\"fetch\"").await
+            >= 1.0
     })
     .await;
     writer.send(&request(2, &produce(topic, Acks::All, good_batch()))).await;
@@ -213,7 +214,7 @@ async fn unread_responses_leave_memory_to_others() {
 /// A connection without waiting requests is always served, regardless of how many others wait.
 #[tokio::test]
 async fn waiting_requests_are_limited_globally() {
-    const WAITING: &str = "thalweg_requests_waiting{door=\"native\",request=\"fetch\"";
+    const WAITING: &str = "thalweg_requests_waiting{protocol=\"native\",request=\"fetch\"";
     const ALLOWED: f64 = 2.0 * MIB;
     let fixture = Fixture::start_with(|config| {
         config.limits.frame_bytes_max = ByteSize::mib(2);

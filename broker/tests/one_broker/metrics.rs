@@ -59,7 +59,7 @@ impl ScrapedMetrics {
     /// Checks that the phases of each kind of request add up to its total time.
     fn phases_add_up_to_the_total(&self) {
         for kind in ["produce", "create_topics", "init_producer", "list_offsets"] {
-            let labels = format!("{{door=\"native\",request=\"{kind}\"");
+            let labels = format!("{{protocol=\"native\",request=\"{kind}\"");
             let mut parts = 0.0;
             let mut counts = Vec::new();
             for phase in ["queue", "handling", "waiting", "sending"] {
@@ -137,10 +137,10 @@ async fn count_records_and_requests() -> ScrapedMetrics {
         ("thalweg_partitions{state=\"offline\"}", 0.0),
         (&state("online"), 1.0),
         (&state("read_only"), 0.0),
-        ("thalweg_requests_total{door=\"native\",request=\"create_topics\"}", 2.0),
-        ("thalweg_request_seconds_count{door=\"native\",request=\"create_topics\"}", 2.0),
-        ("thalweg_requests_total{door=\"native\",request=\"delete_records\"}", 1.0),
-        ("thalweg_request_errors_total{door=\"native\",request=\"create_topics\",code=\"TopicExists\"}", 1.0),
+        ("thalweg_requests_total{protocol=\"native\",request=\"create_topics\"}", 2.0),
+        ("thalweg_request_seconds_count{protocol=\"native\",request=\"create_topics\"}", 2.0),
+        ("thalweg_requests_total{protocol=\"native\",request=\"delete_records\"}", 1.0),
+        ("thalweg_request_errors_total{protocol=\"native\",request=\"create_topics\",code=\"TopicExists\"}", 1.0),
         ("thalweg_requests_in_flight", 0.0),
         ("thalweg_connections_in_handshake", 0.0),
         ("thalweg_request_memory_bytes", 0.0),
@@ -160,10 +160,10 @@ fn figures_are_consistent(shown: &ScrapedMetrics) {
     let bytes = shown.get("thalweg_produced_bytes_total{topic=\"counted\"}");
     shown.all(&[("thalweg_fetched_bytes_total{topic=\"counted\"}", bytes)]);
     assert_eq!(shown.sum("thalweg_partition_log_bytes"), bytes);
-    let produced = "{door=\"native\",request=\"produce\"}";
+    let produced = "{protocol=\"native\",request=\"produce\"}";
     let requests = shown.get(&format!("thalweg_requests_total{produced}"));
     shown.all(&[(
-        "thalweg_request_seconds_bucket{door=\"native\",request=\"produce\",le=\"+Inf\"}",
+        "thalweg_request_seconds_bucket{protocol=\"native\",request=\"produce\",le=\"+Inf\"}",
         requests,
     )]);
     shown.phases_add_up_to_the_total();
@@ -223,7 +223,7 @@ async fn bytes_and_connections_are_counted_exactly() {
     shown.all(&[
         ("thalweg_connections_accepted_total", 2.0),
         ("thalweg_connections_closed_total{reason=\"protocol\"}", 1.0),
-        ("thalweg_malformed_requests_total{door=\"native\"}", 1.0),
+        ("thalweg_malformed_requests_total{protocol=\"native\"}", 1.0),
     ]);
     assert!(shown.get("thalweg_received_bytes_total") > number(received));
 
@@ -274,11 +274,11 @@ async fn in_flight_requests_end_with_the_connection() {
     drop(client);
     let mut raw = Connection::greeted(&fixture.address()).await;
     raw.send(&long_poll(7, topic)).await;
-    let waiting = "thalweg_requests_waiting{door=\"native\",request=\"fetch\"}";
+    let waiting = "thalweg_requests_waiting{protocol=\"native\",request=\"fetch\"}";
     let shown = ScrapedMetrics::once(&fixture, waiting, 1.0).await;
     shown.all(&[
         ("thalweg_requests_in_flight", 1.0),
-        ("thalweg_requests_waiting{door=\"native\",request=\"produce\"}", 0.0),
+        ("thalweg_requests_waiting{protocol=\"native\",request=\"produce\"}", 0.0),
     ]);
     drop(raw);
     ScrapedMetrics::once(&fixture, "thalweg_requests_in_flight", 0.0).await;
@@ -293,8 +293,8 @@ async fn counters_of_alerts_begin_at_zero() {
     for series in [
         "thalweg_connections_closed_total{reason=\"connections_max\"}",
         "thalweg_connections_closed_total{reason=\"handshakes_max\"}",
-        "thalweg_malformed_requests_total{door=\"native\"}",
-        "thalweg_request_errors_total{door=\"native\",request=\"produce\",code=\"StorageFull\"}",
+        "thalweg_malformed_requests_total{protocol=\"native\"}",
+        "thalweg_request_errors_total{protocol=\"native\",request=\"produce\",code=\"StorageFull\"}",
     ] {
         assert_eq!(shown.get(series), 0.0, "{series}");
     }
@@ -354,7 +354,7 @@ async fn topic_above_the_limit_is_refused() {
     let error = second.unwrap_err().to_string();
     assert!(error.contains("topics_max allows 1"), "{error}");
     let errors = "thalweg_request_errors_total";
-    let labels = "door=\"native\",request=\"create_topics\",code=\"TooManyPartitions\"";
+    let labels = "protocol=\"native\",request=\"create_topics\",code=\"TooManyPartitions\"";
     ScrapedMetrics::now(&fixture).await.all(&[(&format!("{errors}{{{labels}}}"), 1.0)]);
     client.admin().delete_topic("first").await.unwrap();
     create(&client, "second", 1, &[]).await;

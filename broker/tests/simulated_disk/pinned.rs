@@ -86,7 +86,7 @@ fn reader_of_deleted_segments_is_closed_for_space() {
     }
     let topic = machine.run(machine.client().admin().describe_topic(TOPIC)).unwrap().id;
     let mut sleeper = machine.request_without_reading(topic);
-    let begun = "thalweg_requests_total{door=\"native\",request=\"fetch\"}";
+    let begun = "thalweg_requests_total{protocol=\"native\",request=\"fetch\"}";
     until_blocking("the requests are processed", || {
         machine.metric(begun).unwrap_or_default() >= f64::from(REQUESTS)
     });

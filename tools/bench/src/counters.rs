@@ -78,8 +78,8 @@ mod tests {
             thalweg_syncs_total{directory=\"a b\"} 3\nthalweg_syncs_total{directory=\"c\"} 4\n\
             thalweg_syncs_total_other 100\nprocess_cpu_seconds_total 1.25\n\
             thalweg_sync_logs_sum{directory=\"c\"} 9\nthalweg_sync_logs_count 100\n\
-            thalweg_requests_total{door=\"native\",request=\"fetch\"} 5\n\
-            thalweg_requests_total{door=\"native\",request=\"group_heartbeat\"} 6\n";
+            thalweg_requests_total{protocol=\"native\",request=\"fetch\"} 5\n\
+            thalweg_requests_total{protocol=\"native\",request=\"group_heartbeat\"} 6\n";
         let expected = Counters {
             cpu_seconds: 1.25,
             flushes: 7.0,

@@ -251,5 +251,5 @@ fn connection_with_half_a_frame_is_closed() {
         now.sum(CLOSED, "slow_frame") >= 1.0 && now.sum("thalweg_connections", "") < 1.0
     });
     broker.log_until("the rest of a frame did not arrive");
-    broker.log_until("unsaid=0");
+    broker.log_until("suppressed=0");
 }

@@ -56,7 +56,7 @@ fn text_of_one_request() {
     has(&text, "thalweg_connections 1");
     has(&text, "thalweg_build_info{version=\"1.2.3\"} 1");
     has(&text, "process_start_time_seconds 1700000000.25");
-    let labels = "door=\"native\",request=\"Produce\"";
+    let labels = "protocol=\"native\",request=\"Produce\"";
     has(&text, &format!("thalweg_requests_total{{{labels}}} 3"));
     has(&text, "# TYPE thalweg_request_seconds histogram");
     has(&text, &format!("thalweg_request_seconds_bucket{{{labels},le=\"0.00005\"}} 1"));
@@ -254,9 +254,9 @@ fn series_with_fixed_labels_start_at_zero() {
     let _produce = metrics.request("native", "produce");
     let text = metrics.render();
     has(&text, "thalweg_connections_closed_total{reason=\"slow_reader\"} 0");
-    has(&text, "thalweg_malformed_requests_total{door=\"native\"} 0");
+    has(&text, "thalweg_malformed_requests_total{protocol=\"native\"} 0");
     for code in ["StorageFull", "Internal"] {
-        let labels = format!("door=\"native\",request=\"produce\",code=\"{code}\"");
+        let labels = format!("protocol=\"native\",request=\"produce\",code=\"{code}\"");
         has(&text, &format!("thalweg_request_errors_total{{{labels}}} 0"));
     }
 }

@@ -70,7 +70,7 @@ impl Guarded {
             if let Err(Closed::Tls(reason)) = &accepted
                 && let Some(suppressed) = limiter.permit(clock.now())
             {
-                tracing::warn!(peer = %address, %reason, unsaid = suppressed, "HTTP connection closed");
+                tracing::warn!(peer = %address, %reason, suppressed, "HTTP connection closed");
             }
             accepted.ok()
         };

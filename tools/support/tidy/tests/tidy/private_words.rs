@@ -27,7 +27,6 @@ const PRIVATE_WORDS: &[(&str, &str)] = &[
 
 /// The released names, in the forms in which files use them.
 const RELEASED_NAMES: &[&str] = &[
-    "thalweg_metadata_misfits_total",
     "thalweg_balancer_obstacles",
     "--sort trouble",
     "sort=trouble",
