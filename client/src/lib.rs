@@ -97,7 +97,7 @@ pub use thalweg_protocol::filter::{
     FieldComparison, FieldCondition, FilterError, HeaderCondition, Operator, RecordFilter,
 };
 pub use thalweg_protocol::native::{
-    AccessChange, Acks, ApiError, AssignedTopic, BalancerState,
+    AccessChange, Acks, ApiError, AssignedTopic, BalancerState, BlockedMove,
     CheckClusterResponse as ClusterCheck, ClusterSetting, ConfigSource,
     DescribeClusterResponse as ClusterDescription, DescribeMovesResponse as Moves, DescribedBroker,
     DescribedConfig, DescribedCredential, DescribedDirectory, DescribedDrain, DescribedGroup,
@@ -105,7 +105,7 @@ pub use thalweg_protocol::native::{
     DescribedTopicOffsets, DescribedTransaction, DescribedUser, DescribedVoter, Elected, EpochEnd,
     ExplainAccessResponse as AccessDecision, Finding, FollowerProgress, GroupCoordinator,
     GroupKind, GroupState, GroupSubscription, LastCopy, ListedGroup, ListenerSecurity,
-    MissingShard, MovedPartition, Obstacle, OffsetQuery, RebuildReplicasResponse as Rebuild,
+    MissingShard, MovedPartition, OffsetQuery, RebuildReplicasResponse as Rebuild,
     RemoveBrokerResponse as BrokerRemoval, ReplicaMove, ReplicatedPartition, ReplicatedTopic,
     ReplicationFactor, SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId,
     StrayReplica, TransactionState, TransactionTopic, UpgradeClusterResponse as ClusterUpgrade,

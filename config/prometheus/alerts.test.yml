@@ -1797,9 +1797,9 @@ tests:
   - name: ThalwegBalancerBlocked is silent
     interval: 1m
     input_series:
-      - series: 'thalweg_balancer_obstacles{job="thalweg",instance="one"}'
+      - series: 'thalweg_balancer_blocked_moves{job="thalweg",instance="one"}'
         values: '0x80 1x10 0x30'
-      - series: 'thalweg_balancer_obstacles{job="thalweg",instance="two"}'
+      - series: 'thalweg_balancer_blocked_moves{job="thalweg",instance="two"}'
         values: '0x120'
     alert_rule_test:
       - eval_time: 90m
@@ -1809,9 +1809,9 @@ tests:
   - name: ThalwegBalancerBlocked rings
     interval: 1m
     input_series:
-      - series: 'thalweg_balancer_obstacles{job="thalweg",instance="one"}'
+      - series: 'thalweg_balancer_blocked_moves{job="thalweg",instance="one"}'
         values: '1x120'
-      - series: 'thalweg_balancer_obstacles{job="thalweg",instance="two"}'
+      - series: 'thalweg_balancer_blocked_moves{job="thalweg",instance="two"}'
         values: '0x120'
     alert_rule_test:
       - eval_time: 90m

@@ -281,7 +281,7 @@ groups:
           description: '`thalweg cluster check` names the settings and the brokers.'
 
       - alert: ThalwegBalancerBlocked
-        expr: 'max by (job) (thalweg_balancer_obstacles) > 0 unless on (job) (thalweg_space_stops > 0 unless on (job, instance, directory) thalweg_space_limit_ratio >= 0.95)'
+        expr: 'max by (job) (thalweg_balancer_blocked_moves) > 0 unless on (job) (thalweg_space_stops > 0 unless on (job, instance, directory) thalweg_space_limit_ratio >= 0.95)'
         for: 15m
         labels:
           severity: ticket

@@ -91,7 +91,7 @@ declare_metrics! {
             "Moves and elections that wait for their turn; an estimate.";
         pub bytes_left: Gauge = "thalweg_moves_remaining_bytes", Bytes, [],
             "Bytes that the moves under way have yet to copy.";
-        pub blocked_moves: Gauge = "thalweg_balancer_obstacles", Count, [],
+        pub blocked_moves: Gauge = "thalweg_balancer_blocked_moves", Count, [],
             "Reasons why the balancer cannot add or replace replicas, drain a broker or relieve a disk; `thalweg cluster status` names them.";
         pub replica_skew: Gauge = "thalweg_replica_skew", Count, [],
             "The most replicas of a broker minus the fewest, once the moves under way have ended, without draining and lost brokers.";

@@ -164,7 +164,7 @@ kinds! {
         "`thalweg topic alter TOPIC --replication-factor NUMBER` adds copies on other brokers";
     /// The balancer cannot add replicas, drain a broker or relieve a disk.
     BalancerBlocked = "balancer-blocked", Warning, ["ThalwegBalancerBlocked"],
-        "`thalweg cluster moves` shows all obstacles";
+        "`thalweg cluster moves` shows all blocked moves";
 
     // racks
     /// The loss of one rack would stop writes to partitions, or leave the voters without a

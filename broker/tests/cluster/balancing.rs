@@ -50,7 +50,7 @@ async fn blocked_move_shows_in_the_metrics_of_the_controller() {
     within(admin.alter_cluster(AlterCluster::new().set("heal_after_ms", "1s"))).await.unwrap();
     assert!(cluster.stop_broker(2));
     until_async("the lost replica cannot be replaced", async || {
-        cluster.get(1, "/metrics").await.1.contains("\nthalweg_balancer_obstacles 1\n")
+        cluster.get(1, "/metrics").await.1.contains("\nthalweg_balancer_blocked_moves 1\n")
     })
     .await;
 }

@@ -74,14 +74,14 @@ message! {
         /// The same for leaders.
         pub leader_skew: u32,
         /// The things that it cannot do.
-        pub obstacles: Vec<Obstacle>,
+        pub blocked_moves: Vec<BlockedMove>,
     }
 
     /// Moves that the balancer cannot make.
-    pub struct Obstacle {
+    pub struct BlockedMove {
         /// The reason that these moves would have.
         pub reason: String,
-        /// The number of affected partitions; 0 if the obstacle concerns no certain ones.
+        /// The number of affected partitions; 0 if no certain ones are concerned.
         pub partitions: u32,
         /// Whether copies are missing, a drain cannot end, or a disk fills up.
         pub is_urgent: bool,

@@ -153,8 +153,8 @@ pub use describe_lost_locks::{
     DescribeLostLocksRequest, DescribeLostLocksResponse, QueueLostLocks,
 };
 pub use describe_moves::{
-    BalancerState, DescribeMovesRequest, DescribeMovesResponse, DescribedDrain, DescribedMove,
-    Obstacle,
+    BalancerState, BlockedMove, DescribeMovesRequest, DescribeMovesResponse, DescribedDrain,
+    DescribedMove,
 };
 pub use describe_remote::{
     DescribeRemoteRequest, DescribeRemoteResponse, DescribedCatalog, DescribedSweep,

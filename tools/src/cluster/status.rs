@@ -8,8 +8,8 @@ use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::broker_state::BrokerState;
 use thalweg_operations::cluster::{
-    CatchUp, ClusterStatus, Inspection, MetadataVersions, balancer_summary, describe_drain,
-    describe_obstacle, inspect, leaderless_lines, stray_note,
+    CatchUp, ClusterStatus, Inspection, MetadataVersions, balancer_summary, describe_blocked_move,
+    describe_drain, inspect, leaderless_lines, stray_note,
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
@@ -88,12 +88,12 @@ fn table(
     replicas_behind(inspection, console)
 }
 
-/// The drains, and the obstacles of the balancer that are not in the list of problems.
+/// The drains, and the blocked moves of the balancer that are not in the list of problems.
 fn notes(inspection: &Inspection) -> impl Iterator<Item = String> {
     let drains = inspection.moves.iter().flat_map(|moves| &moves.drains).map(describe_drain);
     let balancer = inspection.moves.iter().flat_map(|moves| &moves.balancer);
-    let harmless = balancer.flat_map(|it| &it.obstacles).filter(|obstacle| !obstacle.is_urgent);
-    drains.chain(harmless.map(|obstacle| format!("note: {}", describe_obstacle(obstacle))))
+    let harmless = balancer.flat_map(|it| &it.blocked_moves).filter(|blocked| !blocked.is_urgent);
+    drains.chain(harmless.map(|blocked| format!("note: {}", describe_blocked_move(blocked))))
 }
 
 fn directories(cluster: &ClusterDescription, console: &mut Console) -> Result<(), Failure> {

@@ -148,7 +148,7 @@ fn moves_and_skew_are_shown() {
         pause: None,
         replica_skew: 9,
         leader_skew: 3,
-        obstacles: Vec::new(),
+        blocked_moves: Vec::new(),
     };
     let moves = Some(DescribeMovesResponse {
         balance: Some("on".to_owned()),

@@ -127,7 +127,7 @@ fn one_stop_raises_one_alert() {
         ("log_directory_free_bytes", DISK, "8x60"),
         ("log_directory_free_min_bytes", DISK, "1x60"),
         ("log_directory_full_in_seconds", DISK, "600x60"),
-        ("balancer_obstacles", "", "1x60"),
+        ("balancer_blocked_moves", "", "1x60"),
     ];
     let limit = [("space_limit_ratio", "directory='/data',pattern='a.*'", "1.01x60")];
     assert_only_alert(&[&stop[..], &flood].concat(), "ThalwegTopicStopped");

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{BalancerState, Moves, Obstacle};
+use thalweg_client::{BalancerState, BlockedMove, Moves};
 
 /// The activity of the balancer, and the things that it cannot do.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -20,11 +20,11 @@ pub struct ShownBalancer {
     /// The same for leaders.
     pub leader_skew: u32,
     /// The moves that the balancer cannot make.
-    pub obstacles: Vec<ShownObstacle>,
+    pub blocked_moves: Vec<ShownBlockedMove>,
 }
 
 #[derive(Clone, Debug, Serialize, JsonSchema)]
-pub struct ShownObstacle {
+pub struct ShownBlockedMove {
     /// The reason that these moves would have.
     pub reason: String,
     pub partitions: u32,
@@ -38,12 +38,12 @@ pub struct ShownObstacle {
 
 impl ShownBalancer {
     pub fn of(state: &BalancerState) -> Self {
-        let obstacle = |obstacle: &Obstacle| ShownObstacle {
-            reason: obstacle.reason.clone(),
-            partitions: obstacle.partitions,
-            urgent: obstacle.is_urgent,
-            message: obstacle.message.clone(),
-            example: obstacle.example.clone(),
+        let blocked = |blocked: &BlockedMove| ShownBlockedMove {
+            reason: blocked.reason.clone(),
+            partitions: blocked.partitions,
+            urgent: blocked.is_urgent,
+            message: blocked.message.clone(),
+            example: blocked.example.clone(),
         };
         Self {
             activity: state.activity.clone(),
@@ -52,7 +52,7 @@ impl ShownBalancer {
             pause: state.pause.clone(),
             replica_skew: state.replica_skew,
             leader_skew: state.leader_skew,
-            obstacles: state.obstacles.iter().map(obstacle).collect(),
+            blocked_moves: state.blocked_moves.iter().map(blocked).collect(),
         }
     }
 }
@@ -66,16 +66,16 @@ pub fn balancer_summary(moves: &Moves) -> Option<String> {
 }
 
 /// One line for each thing that the balancer cannot do.
-pub fn obstacle_lines(moves: &Moves) -> impl Iterator<Item = String> {
-    moves.balancer.iter().flat_map(|state| &state.obstacles).map(|obstacle| {
-        let kind = if obstacle.is_urgent { "warning" } else { "note" };
-        format!("{kind}: {}", describe_obstacle(obstacle))
+pub fn blocked_move_lines(moves: &Moves) -> impl Iterator<Item = String> {
+    moves.balancer.iter().flat_map(|state| &state.blocked_moves).map(|blocked| {
+        let kind = if blocked.is_urgent { "warning" } else { "note" };
+        format!("{kind}: {}", describe_blocked_move(blocked))
     })
 }
 
-pub fn describe_obstacle(obstacle: &Obstacle) -> String {
-    match &obstacle.example {
-        Some(example) => format!("{} (example: {example})", obstacle.message),
-        None => obstacle.message.clone(),
+pub fn describe_blocked_move(blocked: &BlockedMove) -> String {
+    match &blocked.example {
+        Some(example) => format!("{} (example: {example})", blocked.message),
+        None => blocked.message.clone(),
     }
 }

@@ -16,7 +16,7 @@ mod status;
 mod versions;
 
 pub use balancer::{
-    ShownBalancer, ShownObstacle, balancer_summary, describe_obstacle, obstacle_lines,
+    ShownBalancer, ShownBlockedMove, balancer_summary, blocked_move_lines, describe_blocked_move,
 };
 pub use broker::{BrokerDescription, ShownSetting, describe_broker};
 pub use details::{leaderless_lines, stray_note};

@@ -32,10 +32,10 @@ pub async fn ask_and_find(admin: &Admin) -> Health {
 /// All problems of the cluster. Never fails: a question without an answer is an entry.
 pub fn find(overview: &ClusterOverview) -> BoxFuture<'_, Health> {
     Box::pin(async move {
-        let (checked, attendance, obstacles) = tokio::join!(
+        let (checked, attendance, blocked_moves) = tokio::join!(
             timeout(CHECK_MAX, overview.problems(None)),
             ask("the voters", voters::attendance(overview)),
-            ask("the balancer", obstacles(overview)),
+            ask("the balancer", blocked_moves(overview)),
         );
         let mut problems = Vec::new();
         match checked {
@@ -63,7 +63,7 @@ pub fn find(overview: &ClusterOverview) -> BoxFuture<'_, Health> {
         name_offline_directories(&mut problems, overview);
         disk_contents::add_to(&mut problems, overview).await;
         problems.extend(clocks::problems(&overview.clocks, overview.cluster.controller));
-        problems.extend(entries(obstacles));
+        problems.extend(entries(blocked_moves));
         let headline =
             headline::headline(&overview.cluster, &overview.silent, attendance.as_ref().ok());
         problems.extend(attendance.map_or_else(Some, |it| voters::problem(&it)));
@@ -146,16 +146,14 @@ fn replace(problems: &mut [Problem], better: Problem) -> Option<Problem> {
     None
 }
 
-/// The obstacles that keep the balancer from repairing the cluster. Without a controller it does
+/// The blocked moves that keep the balancer from repairing the cluster. Without a controller it does
 /// not run.
-async fn obstacles(overview: &ClusterOverview) -> Result<Vec<Problem>, AdminError> {
+async fn blocked_moves(overview: &ClusterOverview) -> Result<Vec<Problem>, AdminError> {
     if !overview.cluster.is_current || overview.cluster.brokers.len() <= 1 {
         return Ok(Vec::new());
     }
     let balancer = overview.admin.describe_moves().await?.balancer;
-    let obstacles = balancer.into_iter().flat_map(|balancer| balancer.obstacles);
-    let urgent = obstacles.filter(|obstacle| obstacle.is_urgent);
-    Ok(urgent
-        .map(|obstacle| Problem::new(ProblemKind::BalancerBlocked, obstacle.message))
-        .collect())
+    let blocked_moves = balancer.into_iter().flat_map(|balancer| balancer.blocked_moves);
+    let urgent = blocked_moves.filter(|blocked| blocked.is_urgent);
+    Ok(urgent.map(|blocked| Problem::new(ProblemKind::BalancerBlocked, blocked.message)).collect())
 }

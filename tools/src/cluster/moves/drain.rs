@@ -6,7 +6,7 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::{Admin, BalancerState, BrokerId, Moves};
 use thalweg_command::console::Console;
-use thalweg_operations::cluster::{check_drain, describe_obstacle, drain_warnings, drained};
+use thalweg_operations::cluster::{check_drain, describe_blocked_move, drain_warnings, drained};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
@@ -130,13 +130,13 @@ pub(super) fn remaining(
     let moving = Remaining::of(leaving());
     // A move that targets this broker must end before the drain can move that replica away.
     let earlier = Remaining::of(moves.moves.iter().filter(|it| it.to.contains(&broker)));
-    let obstacle = balancer.obstacles.iter().find(|obstacle| obstacle.reason == "drain");
+    let blocked = balancer.blocked_moves.iter().find(|blocked| blocked.reason == "drain");
     Ok(Some(Remaining {
         replicas: drain.replicas.into(),
         // Queued replicas have no move yet, so only the broker's own report includes their size.
         bytes: drain.log_bytes.unwrap_or(0).saturating_sub(copied).max(moving.bytes),
         bytes_per_second: moving.bytes_per_second,
-        waits_for: obstacle.map(describe_obstacle).or(moving.waits_for).or(earlier.waits_for),
+        waits_for: blocked.map(describe_blocked_move).or(moving.waits_for).or(earlier.waits_for),
     }))
 }
 
@@ -172,7 +172,7 @@ mod tests {
             pause: None,
             replica_skew: 0,
             leader_skew: 0,
-            obstacles: Vec::new(),
+            blocked_moves: Vec::new(),
         };
         let moves = Moves { balance: None, moves, drains: vec![drain], balancer: None };
         remaining(DRAINED, &moves, &balancer).unwrap()

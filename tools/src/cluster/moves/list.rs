@@ -7,7 +7,7 @@ use thalweg_client::{BalancerState, DescribedMove, Moves};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::cluster::{
-    self, MoveList, balancer_summary, describe_drain, obstacle_lines,
+    self, MoveList, balancer_summary, blocked_move_lines, describe_drain,
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
@@ -63,7 +63,7 @@ fn show(moves: &Moves, console: &mut Console) -> Result<(), Failure> {
         console.line("")?;
     }
     console.line(&summary)?;
-    for line in moves.drains.iter().map(describe_drain).chain(obstacle_lines(moves)) {
+    for line in moves.drains.iter().map(describe_drain).chain(blocked_move_lines(moves)) {
         console.line(&line)?;
     }
     Ok(())

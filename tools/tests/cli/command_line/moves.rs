@@ -164,7 +164,7 @@ fn waiting_moves_and_drains_are_explained_and_cancelled() {
     check_fields("cluster drain", &draining);
     let moves = until_blocking("the drain is blocked", || {
         let moves = json(&first, "cluster moves");
-        moves["balancer"]["obstacles"][0].is_object().then(|| moves.clone()).ok_or(moves)
+        moves["balancer"]["blocked_moves"][0].is_object().then(|| moves.clone()).ok_or(moves)
     });
     check_fields("cluster moves", &moves);
     until_blocking("the status shows the drain", || {

@@ -34,8 +34,8 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
             @for drain in &moves.drains {
                 (ui::notice(Tone::Plain, &ui::prose(&cluster::describe_drain(drain))))
             }
-            @for obstacle in cluster::obstacle_lines(&moves) {
-                (ui::notice(Tone::Warn, &ui::prose(&obstacle)))
+            @for blocked in cluster::blocked_move_lines(&moves) {
+                (ui::notice(Tone::Warn, &ui::prose(&blocked)))
             }
         }
     };

@@ -81,7 +81,7 @@ fn balancer(report: BalanceReport, view: &View) -> BalancerState {
     let name = |topic_partition: TopicPartition| {
         Some(format!("{}:{}", view.topic(topic_partition.topic)?.name, topic_partition.partition))
     };
-    let obstacle = |blocked: BlockedMove| native::Obstacle {
+    let to_native = |blocked: BlockedMove| native::BlockedMove {
         reason: blocked.reason.to_string(),
         partitions: blocked.partitions,
         is_urgent: blocked.is_urgent,
@@ -95,6 +95,6 @@ fn balancer(report: BalanceReport, view: &View) -> BalancerState {
         pause: report.pause,
         replica_skew: report.replica_skew,
         leader_skew: report.leader_skew,
-        obstacles: report.blocked_moves.into_iter().map(obstacle).collect(),
+        blocked_moves: report.blocked_moves.into_iter().map(to_native).collect(),
     }
 }

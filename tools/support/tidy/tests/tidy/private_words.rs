@@ -26,38 +26,12 @@ const PRIVATE_WORDS: &[(&str, &str)] = &[
 ];
 
 /// The released names, in the forms in which files use them.
-const RELEASED_NAMES: &[&str] = &[
-    "thalweg_balancer_obstacles",
-    "--sort trouble",
-    "sort=trouble",
-    "GroupOrder::Trouble",
-    "Sort::Trouble",
-    "\"~trouble\"",
-];
+const RELEASED_NAMES: &[&str] =
+    &["--sort trouble", "sort=trouble", "GroupOrder::Trouble", "Sort::Trouble", "\"~trouble\""];
 
 /// The beginnings of released words, each with the beginnings of the paths that may use the word in
 /// its released meaning.
 const RELEASED_WORDS: &[(&str, &[&str])] = &[
-    // A move that the balancer cannot make, as the client library and the JSON call it.
-    (
-        "obstacle",
-        &[
-            "broker/problems/src/kind.rs",
-            "broker/service/src/api/replicas/describe_moves.rs",
-            "client/src/lib.rs",
-            "docs/formats/native-messages.md",
-            "docs/reference/json-output.md",
-            "docs/reference/problems.md",
-            "protocol/src/native/",
-            "tools/operations/src/cluster/",
-            "tools/operations/src/health/find.rs",
-            "tools/src/cluster/",
-            "tools/src/top/tests.rs",
-            "tools/tests/cli/command_line/moves.rs",
-            "tools/web/src/pages/moves.rs",
-            "tools/tests/prometheus/rules.rs",
-        ],
-    ),
     // A log directory that is full or hangs, or whose broker is in quarantine.
     (
         "troubled",
