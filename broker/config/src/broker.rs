@@ -134,10 +134,10 @@ settings! {
         initial_balance: Balance = Balance::On, Allowed::OneOf(Balance::NAMES);
         /// Partitions of a new topic, unless its creator chooses.
         default_partitions: u32 = 1, Allowed::Count(1, 10_000);
-        /// Replicas of a new topic, unless its creator chooses. The value 1 stands for "automatic":
-        /// as many replicas as the cluster has brokers, but at most three. In a cluster, only its
-        /// creator can give a topic a single replica.
-        default_replication_factor: u32 = 1, Allowed::Count(1, 100);
+        /// Replicas of a new topic, unless its creator chooses. Not set: as many replicas as the
+        /// cluster has brokers, but at most three. The value 1 is ignored with a warning, because
+        /// in a cluster only its creator can give a topic a single replica.
+        default_replication_factor: Option<u16> = None, Allowed::Count(1, 100);
         /// Whether a Kafka client creates a topic by using it. Thalweg's own clients never do.
         /// `thalweg cluster set auto_create_topics=...` overrides it on all brokers at once.
         auto_create_topics: bool = true, Allowed::Form("true or false");
@@ -348,7 +348,7 @@ settings! {
     /// Log level and format.
     pub struct LogConfig in "log" {
         /// The lowest level that is logged, or levels by module, such as
-        /// `info,thalweg_broker::partition=debug`. `thalweg cluster log-level` changes it for a
+        /// `info,thalweg_partition=debug`. `thalweg cluster log-level` changes it for a
         /// time, without a restart.
         level: String = "info".to_owned(),
             Allowed::Form(
@@ -375,7 +375,7 @@ settings! {
         user_series_max: u32 = 500, Allowed::Count(0, 1_000_000);
         /// Whether the histograms of a kind of request appear only at its first use. That saves
         /// thousands of series, but `rate` misses the requests before their first scrape.
-        lazy_request_histograms: bool = false, Allowed::Form("true or false");
+        lazy_request_histograms: bool = true, Allowed::Form("true or false");
     }
 }
 

@@ -67,9 +67,6 @@ impl DeclaredSetting {
     }
 }
 
-/// The values that the sample file sets, because the defaults must stay as they were released.
-const RECOMMENDED: [(&str, &str); 1] = [("metrics.lazy_request_histograms", "true")];
-
 const HEAD: &str = "\
 # Every setting of a Thalweg broker, with its default.
 #
@@ -149,9 +146,6 @@ impl BrokerConfig {
             let value_text = defaults.format_default(&key);
             let value_text = if value_text.is_empty() { "\"\"".to_owned() } else { value_text };
             entry(&mut text, &key.doc.concat(), &key.allowed.words(), key.name, &value_text);
-            if let Some((_, value)) = RECOMMENDED.iter().find(|(path, _)| *path == key.path()) {
-                push(&mut text, &format!("# Recommended instead:\n{} = {value}\n", key.name));
-            }
         }
         text.push_str(TOPIC_HEAD);
         for key in TOPIC_KEYS {

@@ -364,6 +364,13 @@ impl BrokerConfig {
                 config.default_in_seconds = Some(format!("{origin}: {}", found.refusal()));
             }
         }
+        if config.default_replication_factor == Some(1) {
+            config.warnings.push(
+                "a default replication factor of 1 is ignored: a new topic gets a replica on each \
+                 broker, but at most three, unless its creator chooses; remove the setting"
+                    .to_owned(),
+            );
+        }
         if errors.is_empty() {
             errors.extend(validate::broker(&config).into_iter().map(ConfigError::Together));
         }

@@ -61,9 +61,9 @@ impl Rules {
         let limits = &config.limits;
         Self {
             partitions_default: i32::try_from(config.default_partitions).unwrap_or(i32::MAX),
-            // 1 is also the value if the setting is missing.
-            replication_factor_default: usize::try_from(config.default_replication_factor)
-                .ok()
+            replication_factor_default: config
+                .default_replication_factor
+                .map(usize::from)
                 .filter(|factor| *factor > 1),
             brokers_listed: 0,
             topics_max: usize::try_from(limits.topics_max).unwrap_or(usize::MAX),

@@ -52,32 +52,22 @@ fn uncommented(text: &str) -> String {
 }
 
 #[test]
-fn unchanged_sample_only_makes_histograms_lazy() {
+fn unchanged_sample_equals_the_defaults() {
     let text = std::fs::read_to_string(path()).unwrap();
-    let mut expected = BrokerConfig::default();
-    expected.metrics.lazy_request_histograms = true;
-    assert_eq!(BrokerConfig::from_toml(&path(), &text).unwrap(), expected);
+    assert_eq!(BrokerConfig::from_toml(&path(), &text).unwrap(), BrokerConfig::default());
 }
 
-/// Earlier releases refuse these settings, and an operator may not know that the file has them.
 #[test]
-fn downgrade_names_the_active_settings_of_the_sample() {
-    let manual = path().with_file_name("../docs/operating/upgrading.md");
-    let manual = std::fs::read_to_string(manual).unwrap();
-    let (_, downgrade) = manual.split_once("\n## Downgrade\n").unwrap();
-    let text = std::fs::read_to_string(path()).unwrap();
-    let active = text.lines().filter(|line| !line.starts_with('#'));
-    let settings: Vec<_> = active.filter_map(|line| line.split_once(" = ")).collect();
-    assert!(!settings.is_empty(), "vacuous");
-    for (name, _) in settings {
-        assert!(downgrade.contains(name), "the table of downgrades lacks {name}");
-    }
+fn default_of_one_replica_starts_with_a_warning() {
+    let warnings = |text| BrokerConfig::from_toml(&path(), text).unwrap().warnings;
+    assert!(warnings("default_replication_factor = 1")[0].contains("is ignored"));
+    assert!(warnings("default_replication_factor = 2").is_empty());
 }
 
 #[test]
 fn uncommented_sample_equals_the_defaults() {
     let text = std::fs::read_to_string(path()).unwrap();
-    let text = uncommented(&text.replace("\nlazy_request_histograms = true", ""));
+    let text = uncommented(&text);
     let config = BrokerConfig::from_toml(&path(), &text).unwrap();
     let defaults = BrokerConfig::default();
     let topics = config.topic_defaults.clone();

@@ -23,9 +23,9 @@ fn has(text: &str, line: &str) {
 
 #[test]
 fn lazy_histograms_appear_with_their_first_sample() {
-    let config = MetricsConfig { lazy_request_histograms: true, ..MetricsConfig::default() };
-    let lazy = Metrics::of(&config, "1.2.3", TimestampMs::new(0));
-    let eager = metrics(10, 10);
+    let config = MetricsConfig { lazy_request_histograms: false, ..MetricsConfig::default() };
+    let eager = Metrics::of(&config, "1.2.3", TimestampMs::new(0));
+    let lazy = metrics(10, 10);
     let requests = [&lazy, &eager].map(|metrics| metrics.request("native", "Produce"));
     let histograms = |metrics: &Metrics| -> Vec<String> {
         let is_wanted = |line: &&str| line.contains("Produce") && line.contains("_seconds");

@@ -27,10 +27,6 @@
 {{/* The settings of the chart and of the user, as JSON with dotted keys and texts as values. */}}
 {{- define "thalweg.settings" -}}
 {{- $all := dict -}}
-{{- /* Releases up to 0.4 refuse this setting. */ -}}
-{{- if not (regexMatch "^v?0[.][0-4]([.]|$)" (toString .Values.image.tag)) -}}
-{{- $_ := set $all "metrics.lazy_request_histograms" "true" -}}
-{{- end -}}
 {{- with .Values.clusterId -}}
 {{- $_ := set $all "cluster_id" . -}}
 {{- end -}}
