@@ -323,7 +323,7 @@ impl ServeArgs {
             cluster_secret_file: config.cluster_secret_file.as_deref().map(absolute),
             release: Some(env!("RELEASE").to_owned()),
             is_temporary: self.temporary_folder.is_some(),
-            stays_alone: self.temporary_folder.is_some(),
+            is_standalone: self.temporary_folder.is_some(),
             ..config
         })
     }

@@ -207,7 +207,7 @@ settings! {
         is_temporary: bool,
         /// Whether no other broker may join. Through `serve --temporary`, anybody could add an
         /// admin to the metadata that the other broker keeps.
-        stays_alone: bool,
+        is_standalone: bool,
     }
 }
 

@@ -80,7 +80,7 @@ pub(super) fn broken_rules(image: &Image, shows: impl Fn(&str) -> bool) -> Vec<P
     let warning = |rule: &TopicRule| {
         let topics = image.topics.matching(&rule.pattern).map(|topic| &**topic);
         let mut topics: Vec<&Topic> =
-            topics.filter(|topic| topic.is_of_users() && shows(topic.name.as_str())).collect();
+            topics.filter(|topic| topic.is_user_topic() && shows(topic.name.as_str())).collect();
         // The topics break a limit of partitions only together.
         if !matches!(rule.demand, RuleDemand::PartitionsMax(_)) {
             topics.retain(|topic| !breaches(image, topic, rule, &defaults).is_empty());

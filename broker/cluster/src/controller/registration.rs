@@ -88,7 +88,7 @@ pub(crate) fn register(
     let broker = broker_id(image, asked)?;
     check(image, broker, asked)?;
     let known = image.broker(broker);
-    if rules.stays_alone && known.is_none() && !image.is_empty() {
+    if rules.is_standalone && known.is_none() && !image.is_empty() {
         return Err(Refusal::TemporaryCluster);
     }
     if let Some(known) = known

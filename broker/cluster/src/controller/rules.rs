@@ -40,7 +40,7 @@ pub struct Rules {
     /// Whether the broker has a `schema_registry.url`, and so uses another schema registry.
     pub has_other_registry: bool,
     /// Whether the broker belongs to a test, and accepts no other broker.
-    pub stays_alone: bool,
+    pub is_standalone: bool,
     /// False if the broker's settings choose open access.
     pub needs_access_choice: bool,
     /// The first producer id if the cluster is new.
@@ -72,7 +72,7 @@ impl Rules {
             topic_defaults: config.topic_defaults.clone(),
             has_store: config.tiering.url.is_some(),
             has_other_registry: config.schema_registry.url.is_some(),
-            stays_alone: config.stays_alone,
+            is_standalone: config.is_standalone,
             needs_access_choice: !config.chooses_open_access(),
             producer_id_first: ProducerId::new(0),
             metadata_version_first: config.initial_metadata_version.unwrap_or(METADATA_VERSION),

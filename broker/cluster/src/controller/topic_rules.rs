@@ -35,7 +35,7 @@ pub(crate) fn breaches(
         // The brokers enforce it: see `space/`.
         RuleDemand::Space(_) => Vec::new(),
         RuleDemand::PartitionsMax(max) => {
-            let topics = image.topics.matching(&rule.pattern).filter(|topic| topic.is_of_users());
+            let topics = image.topics.matching(&rule.pattern).filter(|topic| topic.is_user_topic());
             let count = topics.map(|topic| topic.partitions.len()).sum();
             let breach = || counted(count, format!("{count} partitions in all"));
             Vec::from_iter((count > max).then(breach))

@@ -15,14 +15,14 @@ impl Image {
     /// The rules that apply to a topic, by name.
     pub fn rules_of<'a>(&'a self, topic: &'a Topic) -> impl Iterator<Item = &'a TopicRule> {
         let rules = self.settings().topic_rules().values();
-        rules.filter(|rule| rule.pattern.matches(topic.name.as_str()) && topic.is_of_users())
+        rules.filter(|rule| rule.pattern.matches(topic.name.as_str()) && topic.is_user_topic())
     }
 }
 
 impl Topic {
     /// Whether rules and stops apply to it. They spare the trash, and the topics on which groups,
     /// schemas and migrations depend.
-    pub fn is_of_users(&self) -> bool {
+    pub fn is_user_topic(&self) -> bool {
         !self.internal
             && !self.is_trashed()
             && ![SCHEMAS_TOPIC, MIGRATION_TOPIC].contains(&self.name.as_str())

@@ -172,7 +172,7 @@ impl DiskSharing {
             *logs += 1;
         }
         let on_disk = |(id, (bytes, logs))| {
-            let name = image.topic(id).filter(|topic| topic.is_of_users())?.name.as_str();
+            let name = image.topic(id).filter(|topic| topic.is_user_topic())?.name.as_str();
             let allowance = TopicAllowance::default();
             Some(TopicOnDisk { id, name, bytes, logs, is_stopped: false, allowance })
         };
@@ -191,7 +191,7 @@ impl DiskSharing {
     ) -> Vec<SpaceStop> {
         let mut floods = self.find_floods(disk, topics);
         let mut others = disk.written.clone();
-        others.retain(|id| image.topic(*id).is_some_and(|topic| topic.is_of_users()));
+        others.retain(|id| image.topic(*id).is_some_and(|topic| topic.is_user_topic()));
         others.retain(|id| floods.iter().all(|(flood, _)| flood != id));
         if others.is_empty() {
             others.extend(floods.pop().map(|(last, _)| last));

@@ -83,7 +83,7 @@ impl StopsInForce {
 
     /// A stop for which the partition takes no records.
     pub fn holding(&self, topic: &Topic, partition: &Partition) -> Option<&StopInForce> {
-        if self.is_empty() || !topic.is_of_users() {
+        if self.is_empty() || !topic.is_user_topic() {
             return None;
         }
         in_sync_disks(partition).find_map(|disk| {

@@ -67,5 +67,5 @@ impl LimitRoom {
 }
 
 fn covers(pattern: &TopicPattern, topic: &Topic) -> bool {
-    pattern.matches(topic.name.as_str()) && topic.is_of_users()
+    pattern.matches(topic.name.as_str()) && topic.is_user_topic()
 }

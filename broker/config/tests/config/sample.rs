@@ -108,7 +108,7 @@ fn uncommented_sample_equals_the_defaults() {
             "release",
             "memory_limit",
             "is_temporary",
-            "stays_alone",
+            "is_standalone",
         ];
         let of_listeners =
             ["address", "advertised", "protocol", "host", "port", "security", "logins"];

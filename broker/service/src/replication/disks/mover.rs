@@ -71,13 +71,13 @@ struct RunningMove<'a> {
 type DiskState = (MetadataIndex, Vec<Option<u64>>);
 
 /// Why a replica has not moved.
-enum Unmoved {
+enum MoveError {
     /// The move is no longer wanted, or the broker stops.
     Stopped,
     Failed(String),
 }
 
-impl From<CopyError> for Unmoved {
+impl From<CopyError> for MoveError {
     fn from(error: CopyError) -> Self {
         match error {
             CopyError::Stopped => Self::Stopped,
@@ -167,8 +167,8 @@ impl DiskMover {
             }
             // The assignment may still be busy with the copy. The next start removes it.
             Err(_) if self.stop.is_cancelled() => return,
-            Err(Unmoved::Stopped) => self.wait(INTERVAL / 10),
-            Err(Unmoved::Failed(error)) => {
+            Err(MoveError::Stopped) => self.wait(INTERVAL / 10),
+            Err(MoveError::Failed(error)) => {
                 target.metrics().disk_move_failures.increment(1);
                 let is_new = target.is_new_fault("move between disks", &error);
                 thalweg_runtime::warn_or_debug!(is_new, partition = name, %from, %to, %error, "a replica stays on its disk; trying again in a minute");
@@ -181,7 +181,7 @@ impl DiskMover {
     }
 
     /// Copies the log until little is missing, and the controller is known to answer.
-    fn copy(&self, running: &mut RunningMove<'_>) -> Result<FutureLog, Unmoved> {
+    fn copy(&self, running: &mut RunningMove<'_>) -> Result<FutureLog, MoveError> {
         let mut copy = FutureLog::create(running.replica.reader(), running.target.dir())?;
         self.show(running, &copy, None);
         let mut passes = Passes::default();
@@ -199,7 +199,7 @@ impl DiskMover {
                 AfterPass::Switch => return Ok(copy),
                 AfterPass::GiveUp => {
                     let reason = "its log grows as fast as it is copied; slow its producers down";
-                    return Err(Unmoved::Failed(reason.to_owned()));
+                    return Err(MoveError::Failed(reason.to_owned()));
                 }
             }
         }
@@ -210,7 +210,7 @@ impl DiskMover {
         running: &mut RunningMove<'_>,
         copy: &mut FutureLog,
         is_throttled: bool,
-    ) -> Result<(), Unmoved> {
+    ) -> Result<(), MoveError> {
         let copied_bytes = &running.target.metrics().disk_move_bytes;
         let mut left = copy.missing_bytes();
         while left > 0 {
@@ -220,14 +220,14 @@ impl DiskMover {
             left = left.saturating_sub(bytes).min(copy.missing_bytes());
             self.show(running, copy, None);
             if !self.pace(running, if is_throttled { bytes } else { 0 }, began) {
-                return Err(Unmoved::Stopped);
+                return Err(MoveError::Stopped);
             }
         }
         copy.copy_side_files(&mut |bytes| {
             copied_bytes.increment(bytes);
             !self.stop.is_cancelled()
         })?;
-        if self.is_wanted(running) { Ok(()) } else { Err(Unmoved::Stopped) }
+        if self.is_wanted(running) { Ok(()) } else { Err(MoveError::Stopped) }
     }
 
     /// Waits until `bytes` have taken their time since `began`. Returns whether the move goes on.
@@ -310,7 +310,7 @@ impl DiskMover {
     }
 
     /// Passes the copy to the assignment, and waits until the log is open again.
-    fn switch(&self, running: RunningMove<'_>, copy: FutureLog) -> Result<(), Unmoved> {
+    fn switch(&self, running: RunningMove<'_>, copy: FutureLog) -> Result<(), MoveError> {
         let RunningMove { replica, target, .. } = running;
         let partition = replica.topic_partition();
         let (failure, mut failures) = mpsc::channel(1);
@@ -321,14 +321,14 @@ impl DiskMover {
             reason
         };
         let failure = self.runtime.block_on(self.stop.run_until_cancelled(switched));
-        let failure = failure.ok_or(Unmoved::Stopped)?;
+        let failure = failure.ok_or(MoveError::Stopped)?;
         loop {
             match self.moves.table.get(partition) {
                 Err(PartitionError::ChangesDisk { .. }) if !self.stop.is_cancelled() => {
                     self.wait(POLL);
                 }
                 Ok(replica) if Arc::ptr_eq(replica.directory(), target) => return Ok(()),
-                _ => return Err(failure.map_or(Unmoved::Stopped, Unmoved::Failed)),
+                _ => return Err(failure.map_or(MoveError::Stopped, MoveError::Failed)),
             }
         }
     }
