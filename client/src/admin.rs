@@ -35,10 +35,9 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{
     AlterTopicsRequest, ApiError, CompactTopic, CompactTopicsRequest, CreateTopicsRequest,
-    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic, DeleteTopicsRequest,
-    DescribeClusterRequest, DescribeClusterResponse, DescribeTopicsRequest, DescribedTopic,
-    EpochEnd, LeaderEpochPartition, LeaderEpochRequest, LeaderEpochTopic, MetadataRequest,
-    OffsetQuery, TopicMetadata, TopicResult,
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic, DescribeClusterRequest,
+    DescribeClusterResponse, DescribeTopicsRequest, DescribedTopic, EpochEnd, LeaderEpochPartition,
+    LeaderEpochRequest, LeaderEpochTopic, MetadataRequest, OffsetQuery, TopicMetadata, TopicResult,
 };
 use thalweg_protocol::{
     ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName,
@@ -198,23 +197,6 @@ impl Admin {
             partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
             replication_factor: i16::try_from(replicas).unwrap_or(i16::MAX),
         })
-    }
-
-    /// Deletes a topic and all its records. If the topic's `trash.ms` is not 0,
-    /// [`Self::restore_topic`] can bring it back for a while.
-    pub async fn delete_topic(&self, name: &str) -> Result<(), AdminError> {
-        let operation = format!("delete topic {name}");
-        let request = DeleteTopicsRequest { names: vec![name.to_owned()] };
-        self.router
-            .ask_cluster(&operation, TargetBroker::Controller, &request, |answer, maybe_done| {
-                match only(answer.topics)?.error {
-                    // An earlier attempt deleted it, but the response was lost.
-                    Some(error) if maybe_done && error.code == ErrorCode::UnknownTopic => Ok(()),
-                    Some(error) => Err(error),
-                    None => Ok(()),
-                }
-            })
-            .await
     }
 
     /// Changes a topic's options, partitions or replicas.

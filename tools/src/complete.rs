@@ -89,8 +89,7 @@ pub(crate) fn groups() -> Vec<CompletionCandidate> {
 /// The names of all queues.
 pub(crate) fn queues() -> Vec<CompletionCandidate> {
     candidates(ask(async |admin| {
-        let listed = admin.list_groups_and_queues(&[]).await;
-        listed.map_or_default(|(_, queues)| queues.into_iter().collect())
+        admin.list_groups(&[]).await.map_or_default(|listing| listing.queues())
     }))
 }
 

@@ -123,11 +123,7 @@ async fn blank_disk_counts_only_once_it_has_the_records() {
     // Broker 2 would copy the topics of earlier attempts from broker 1, and be ready to serve them.
     for other in client.admin().list_topics().await.unwrap() {
         if other.name != topic {
-            client
-                .admin()
-                .delete_topic_with(DeleteTopic::new(&other.name).purge(true))
-                .await
-                .unwrap();
+            client.admin().delete_topic(DeleteTopic::new(&other.name).purge(true)).await.unwrap();
         }
     }
     partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;

@@ -46,7 +46,7 @@ async fn lag_in_partitions_of_other_leaders() {
     await_metrics(&cluster, coordinator, &expected).await;
     let has_all_ages = async {
         loop {
-            let topics = admin.describe_group("g").await.unwrap().offsets;
+            let topics = admin.describe_group("g").await.unwrap().group.offsets;
             if topics.iter().all(|topic| topic.partitions[0].lag_ms >= 0) {
                 return topics.len();
             }
@@ -82,7 +82,7 @@ async fn follower_reports_no_false_age_for_a_new_lag() {
             admin.commit_group_offsets("g", [caught_up]).await.unwrap();
             let record = Record::to("copied").value("v").timestamp(time);
             producer.send(record).await.unwrap().await.unwrap();
-            let group = admin.describe_group("g").await.unwrap();
+            let group = admin.describe_group("g").await.unwrap().group;
             let lag = &group.offsets[0].partitions[0];
             assert_eq!(lag.lag_records, 1);
             if lag.lag_ms == -1 {

@@ -378,7 +378,7 @@ async fn tools_list_and_describe_consumer_groups() {
     let listed: Vec<_> = listed.iter().map(|it| (&*it.group_id, &*it.protocol_type)).collect();
     assert_eq!(listed, [("g", "consumer")]);
     // Thalweg's own tools see the same members.
-    let described = within(fixture.client().admin().describe_group("g")).await.unwrap();
+    let described = within(fixture.client().admin().describe_group("g")).await.unwrap().group;
     assert_eq!((described.kind, described.state), (GroupKind::Consumer, GroupState::Stable));
     assert_eq!(described.offsets[0].partitions[1].owner, "a");
 }
@@ -391,7 +391,7 @@ async fn kafka_consumer_shares_a_group_with_a_native_one() {
     let mut kafka = Consumer::new(&fixture, "g", "a").await;
     let owners = until_async("the group is stable", async || {
         kafka.heartbeat().await;
-        let group = admin.describe_group("g").await.unwrap();
+        let group = admin.describe_group("g").await.unwrap().group;
         let partitions = group.offsets.iter().flat_map(|topic| &topic.partitions);
         let owners: Vec<_> = partitions.map(|one| one.owner.clone()).collect();
         ((group.members.len(), group.state) == (2, GroupState::Stable)).then_some(owners)

@@ -369,7 +369,7 @@ async fn tools_list_describe_and_delete_groups() {
     }
     // Thalweg's own tools read the same group.
     let admin = fixture.client().admin();
-    let described = within(admin.describe_group("g")).await.unwrap();
+    let described = within(admin.describe_group("g")).await.unwrap().group;
     assert_eq!((described.kind, described.state), (GroupKind::Classic, GroupState::Stable));
     assert_eq!(described.offsets[0].partitions[1].owner, id);
     let delete = DeleteGroupsRequest { groups_names: vec!["g".to_owned()] };

@@ -178,7 +178,7 @@ async fn describe_natively(fixture: &Fixture) {
     let admin = client.build().unwrap().admin();
     assert_eq!(admin.list_topics().await.unwrap().len(), TOPICS + 1);
     assert_eq!(admin.describe_topics().await.unwrap().len(), TOPICS + 1);
-    assert_eq!(admin.describe_group("g").await.unwrap().offsets.len(), TOPICS);
+    assert_eq!(admin.describe_group("g").await.unwrap().group.offsets.len(), TOPICS);
 }
 
 async fn delete_records(fixture: &Fixture) {

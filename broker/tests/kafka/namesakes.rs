@@ -90,7 +90,7 @@ async fn group_begins_a_namesake_at_its_first_record() {
         let mut client = KafkaClient::connect(&fixture).await;
         client.call(8, &commit("g", 7)).await;
         let admin = fixture.client().admin();
-        within(admin.delete_topic_with(DeleteTopic::new("t").purge(purge))).await.unwrap();
+        within(admin.delete_topic(DeleteTopic::new("t").purge(purge))).await.unwrap();
         create(&fixture.client(), "t", 2, &[]).await;
         client.produce(7, "t", batch(&["a", "b", "c"])).await;
         assert_eq!(committed(&mut client, 9, "g").await.0, 0);
@@ -143,7 +143,7 @@ async fn restore_waits_for_a_consumer_without_a_group() {
         let mut consumer = KafkaClient::connect(&fixture).await;
         consumer.fetch(11, "t", 0).await;
         if is_purged {
-            within(admin.delete_topic_with(DeleteTopic::new("t").purge(true))).await.unwrap();
+            within(admin.delete_topic(DeleteTopic::new("t").purge(true))).await.unwrap();
         }
         let refusal = displace(&admin, id).await.unwrap_err();
         assert!(refusal.contains(CLIENT_ID), "{refusal}");

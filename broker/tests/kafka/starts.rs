@@ -70,7 +70,7 @@ async fn quiet_partition_is_read_after_a_restart_of_both_sides() {
     fill(&fixture, 1, 100).await;
     fixture.stop();
     fixture.restart_with(|config| config.groups.initial_delay_ms = Millis::new(0));
-    let described = fixture.client().admin().describe_group_or_queue("g").await.unwrap();
+    let described = fixture.client().admin().describe_group("g").await.unwrap();
     let unread = described.progress.unwrap().partitions.iter().map(|it| it.lag_records).max();
     assert_eq!(unread, Some(Some(100)));
     assert_eq!(begin(&mut connect(&fixture, "librdkafka").await).await, [3, 0]);

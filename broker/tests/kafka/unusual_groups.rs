@@ -52,7 +52,7 @@ async fn negative_offset_is_none_for_native_clients() {
     let at_end = CommitOffset::new("t", 0, Offset::new(2));
     within(admin.commit_group_offsets("g", [at_end])).await.unwrap();
     client.call(5, &commit("g", -2)).await;
-    let described = within(admin.describe_group("g")).await.unwrap();
+    let described = within(admin.describe_group("g")).await.unwrap().group;
     let partition = &described.offsets[0].partitions[0];
     assert_eq!((partition.committed, partition.lag_records), (Offset::NONE, 2));
     let consumer =

@@ -30,7 +30,7 @@ async fn committed_offsets_survive_a_restart() {
         let committed = within(admin.group_offsets("g")).await.unwrap();
         assert_eq!(committed.len(), 1);
         assert_eq!((committed[0].offset, &*committed[0].metadata), (Offset::new(3), "a note"));
-        let described = within(admin.describe_group("g")).await.unwrap();
+        let described = within(admin.describe_group("g")).await.unwrap().group;
         let partition = &described.offsets[0].partitions[0];
         assert_eq!((partition.lag_records, partition.high_watermark.get()), (2, 5));
         assert!(partition.lag_ms >= 0, "the next record has an age");
@@ -53,7 +53,7 @@ async fn lag_is_zero_at_the_end_of_the_log() {
     let admin = client.admin();
     let commit = CommitOffset::new("events", 0, Offset::new(1));
     within(admin.commit_group_offsets("g", [commit])).await.unwrap();
-    let described = within(admin.describe_group("g")).await.unwrap();
+    let described = within(admin.describe_group("g")).await.unwrap().group;
     let partition = &described.offsets[0].partitions[0];
     assert_eq!((partition.lag_records, partition.lag_ms), (0, 0));
 }
@@ -77,7 +77,7 @@ async fn lag_begins_with_the_new_topic() {
     }
     let lag = async {
         loop {
-            let described = admin.describe_group("g").await.unwrap();
+            let described = admin.describe_group("g").await.unwrap().group;
             if let Some(topic) = described.offsets.first() {
                 return topic.partitions[0].lag_records;
             }

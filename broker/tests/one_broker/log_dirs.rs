@@ -182,7 +182,7 @@ async fn next_start_removes_a_deleted_topic() {
     let folder = partition_folder(&fixture);
     let copy = fixture.folder.path().join("copy");
     copy_folder(&folder, &copy);
-    client.admin().delete_topic_with(DeleteTopic::new("gone").purge(true)).await.unwrap();
+    client.admin().delete_topic(DeleteTopic::new("gone").purge(true)).await.unwrap();
     // The topic is deleted when the response arrives, its folder shortly after.
     until("the folder is deleted", || !folder.exists()).await;
     drop(client);

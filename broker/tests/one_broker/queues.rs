@@ -141,7 +141,7 @@ async fn keys_wait_for_their_earlier_records() {
     assert_eq!(again[0].attempt, 2);
     jobs.decide(&again[0], Verdict::Accept).await.unwrap();
     jobs.take(&["a2"]).await;
-    let described = within(jobs.client.admin().describe_group("mail")).await.unwrap();
+    let described = within(jobs.client.admin().describe_group("mail")).await.unwrap().group;
     let partition = &described.offsets[0].partitions[0];
     assert_eq!((partition.committed.get(), partition.lag_records), (1, 3));
     jobs.await_metric("thalweg_queue_outcomes_total").await;
@@ -421,7 +421,7 @@ async fn receiver_does_not_bring_back_a_removed_topic() {
     within(admin.delete_group("mail")).await.unwrap();
     within(admin.create_queue(NewQueue::new("mail").topic("other"))).await.unwrap();
     jobs.take(&["b"]).await;
-    assert_eq!(within(admin.describe_group("mail")).await.unwrap().offsets.len(), 1);
+    assert_eq!(within(admin.describe_group("mail")).await.unwrap().group.offsets.len(), 1);
 }
 
 #[tokio::test]
@@ -449,7 +449,7 @@ async fn restored_topic_has_its_unfinished_jobs() {
     let first = jobs.take(&["a1", "b1"]).await;
     jobs.decide(&first[1], Verdict::Accept).await.unwrap();
     let topic = put_into_trash(&jobs.client, "jobs").await;
-    assert!(jobs.client.admin().describe_group("mail").await.unwrap().offsets.is_empty());
+    assert!(jobs.client.admin().describe_group("mail").await.unwrap().group.offsets.is_empty());
     restore(&jobs.client, topic, "jobs").await;
     jobs.await_figures([0, 1, 0, 1, 0]).await;
     jobs.decide(&first[0], Verdict::Accept).await.unwrap();
@@ -470,7 +470,7 @@ async fn jobs_outlast_a_namesake_and_a_restart_in_the_trash() {
     restore(&jobs.client, topic, "jobs").await;
     jobs.restart();
     jobs.take(&["b1"]).await;
-    let described = within(jobs.client.admin().describe_group("mail")).await.unwrap();
+    let described = within(jobs.client.admin().describe_group("mail")).await.unwrap().group;
     let mut topics: Vec<_> = described.offsets.iter().map(|it| it.name.as_str()).collect();
     topics.sort_unstable();
     assert_eq!(topics, ["displaced", "jobs"]);

@@ -27,9 +27,7 @@ async fn broker_works_although_every_open_fails_once() {
             publish(&producer, topic, 0, record).await;
         }
     }
-    within(client.admin().delete_topic_with(DeleteTopic::new("deleted").purge(true)))
-        .await
-        .unwrap();
+    within(client.admin().delete_topic(DeleteTopic::new("deleted").purge(true))).await.unwrap();
     drop((producer, client));
     fixture.abandon();
     fixture.restart_with(|_| {});

@@ -81,13 +81,13 @@ fn deleted_topic_frees_a_full_disk_despite_the_trash() {
 
     for is_trial in [true, false] {
         let deletion = DeleteTopic::new(TOPIC).validate_only(is_trial);
-        let deleted = machine.run(admin.delete_topic_with(deletion)).unwrap();
+        let deleted = machine.run(admin.delete_topic(deletion)).unwrap();
         assert_eq!((deleted.expiry, deleted.is_space_needed), (None, true), "trial: {is_trial}");
     }
     until_blocking("the broker is ready", || machine.get("/readyz").0 == 200);
     assert!(machine.disk.used_bytes() < CAPACITY_BYTES / 2);
     let purged = "thalweg_trash_purges_total{reason=\"space\"} 1";
     until_blocking("the purge is counted", || machine.get("/metrics").1.contains(purged));
-    let deleted = machine.run(admin.delete_topic_with(DeleteTopic::new("small"))).unwrap();
+    let deleted = machine.run(admin.delete_topic(DeleteTopic::new("small"))).unwrap();
     assert!(deleted.expiry.is_some(), "the trash works again");
 }

@@ -116,20 +116,8 @@ impl Admin {
     }
 
     /// Whether brokers that enforce access allow the user an operation, and by which ACL. Without a
-    /// `host`, only ACLs for every host apply.
+    /// `host`, only ACLs for every host apply. `groups` are those that the user's token lists.
     pub async fn explain_access(
-        &self,
-        user: &str,
-        operation: Operation,
-        resource: ResourceKind,
-        name: &str,
-        host: Option<IpAddr>,
-    ) -> Result<ExplainAccessResponse, AdminError> {
-        self.explain_member_access(user, &[], operation, resource, name, host).await
-    }
-
-    /// Like [`explain_access`](Self::explain_access), for a user whose token lists these groups.
-    pub async fn explain_member_access(
         &self,
         user: &str,
         groups: &[String],

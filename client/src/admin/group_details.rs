@@ -3,7 +3,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use thalweg_protocol::native::{DescribeGroupsResponse, DescribedGroup, DescribedQueuePartition};
+use thalweg_protocol::native::{
+    DescribeGroupsResponse, DescribedGroup, DescribedQueuePartition, GroupKind,
+};
 use thalweg_protocol::{Offset, PartitionIndex, TopicId};
 
 use super::group_progress::GroupProgress;
@@ -13,9 +15,8 @@ use super::job_states::QueueLimit;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct GroupDetails {
-    /// The group. A queue has the kind of a consumer group, whose members own nothing; its
-    /// committed offsets are its start offsets, and its lag is the number of its unfinished
-    /// records.
+    /// The group. The members of a queue own nothing; its committed offsets are its start offsets,
+    /// and its lag is the number of its unfinished records.
     pub group: DescribedGroup,
     /// For a queue, the figures of the partitions whose lag is known.
     pub queue: Option<Vec<QueuePartition>>,
@@ -89,10 +90,13 @@ impl GroupDetails {
         let DescribeGroupsResponse { groups, queues, filtered, usage } = response;
         let usage: HashMap<_, _> =
             usage.iter().map(|usage| (usage.group.as_str(), usage)).collect();
-        let details = |group: DescribedGroup| {
+        let details = |mut group: DescribedGroup| {
             let filtered = filtered.iter().find(|filtered| filtered.group == group.group);
             let queue = queues.iter().find(|queue| queue.group == group.group);
             let usage = usage.get(group.group.as_str());
+            if queue.is_some() {
+                group.kind = GroupKind::Queue;
+            }
             Self {
                 queue: queue.map(|queue| queue.partitions.iter().map(QueuePartition::of).collect()),
                 hidden_topics: filtered.map_or(0, |filtered| filtered.hidden_topics),

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use futures_util::future::{BoxFuture, try_join_all};
 use thalweg_protocol::native::{
     ApiError, CommitOffsetsRequest, CommitPartition, CommitTopic, DeleteGroupsRequest,
-    DeleteOffsetsRequest, DescribeGroupsRequest, DescribedGroup, GroupCoordinator, GroupPartitions,
-    GroupState, GroupTopicResult, ListGroupsRequest, ListGroupsResponse, ListedGroup, MissingShard,
-    OffsetQuery,
+    DeleteOffsetsRequest, DescribeGroupsRequest, DescribedGroup, GroupCoordinator, GroupKind,
+    GroupPartitions, GroupState, GroupTopicResult, ListGroupsRequest, ListGroupsResponse,
+    ListedGroup, MissingShard, OffsetQuery,
 };
 use thalweg_protocol::{
     ErrorCode, Isolation, MemberEpoch, Offset, PartitionIndex, TopicId, TopicName,
@@ -40,6 +40,14 @@ pub struct GroupListing {
     pub groups: Vec<ListedGroup>,
     /// Shards of `__consumer_offsets` whose groups are missing in the list, with the reason.
     pub missing: Vec<MissingShard>,
+}
+
+impl GroupListing {
+    /// The names of those groups that are queues.
+    pub fn queues(&self) -> Vec<String> {
+        let queues = self.groups.iter().filter(|listed| listed.kind == GroupKind::Queue);
+        queues.map(|listed| listed.group.clone()).collect()
+    }
 }
 
 /// The effect of a reset on one partition. [`Admin::commit_group_offsets`] applies it.
@@ -76,21 +84,13 @@ impl Admin {
     /// `states` is empty. Shards that are still loading are retried until the API timeout; those
     /// that stay unavailable are listed as missing.
     pub async fn list_groups(&self, states: &[GroupState]) -> Result<GroupListing, AdminError> {
-        Ok(self.list_groups_and_queues(states).await?.0)
-    }
-
-    /// Like [`Self::list_groups`], and also returns the names of those groups that are queues.
-    pub async fn list_groups_and_queues(
-        &self,
-        states: &[GroupState],
-    ) -> Result<(GroupListing, BTreeSet<String>), AdminError> {
         self.collect_groups(states).await
     }
 
     fn collect_groups<'a>(
         &'a self,
         states: &'a [GroupState],
-    ) -> BoxFuture<'a, Result<(GroupListing, BTreeSet<String>), AdminError>> {
+    ) -> BoxFuture<'a, Result<GroupListing, AdminError>> {
         Box::pin(async move {
             let request = ListGroupsRequest { states: states.to_vec() };
             let lacks = |answer: &ListGroupsResponse| {
@@ -101,28 +101,27 @@ impl Admin {
                 self.router.ask_every_broker("list groups", self.any(), &request, lacks).await?;
             let mut groups = Vec::new();
             let mut missing = Vec::new();
-            let mut queues = BTreeSet::new();
             for answer in answers {
-                groups.extend(answer.groups);
+                let queues = BTreeSet::from_iter(answer.queues);
+                for mut listed in answer.groups {
+                    if queues.contains(&listed.group) {
+                        listed.kind = GroupKind::Queue;
+                    }
+                    groups.push(listed);
+                }
                 missing.extend(answer.missing);
-                queues.extend(answer.queues);
             }
             groups.sort_by(|a, b| a.group.cmp(&b.group));
             // While a shard moves, two brokers may list its groups.
             groups.dedup_by(|a, b| a.group == b.group);
             missing.sort_by_key(|shard| shard.shard);
-            Ok((GroupListing { groups, missing }, queues))
+            Ok(GroupListing { groups, missing })
         })
     }
 
-    /// Describes a group. The log ends come from the partitions' leaders; where one does not
-    /// respond, the lag is -1.
-    pub async fn describe_group(&self, group: &str) -> Result<DescribedGroup, AdminError> {
-        Ok(self.describe_group_or_queue(group).await?.group)
-    }
-
-    /// Like [`Self::describe_group`], with the figures of the group if it is a queue.
-    pub async fn describe_group_or_queue(&self, group: &str) -> Result<GroupDetails, AdminError> {
+    /// Describes a group of any kind. The log ends come from the partitions' leaders; where one
+    /// does not respond, the lag is -1.
+    pub async fn describe_group(&self, group: &str) -> Result<GroupDetails, AdminError> {
         let mut described = self.ask_about(group).await?;
         self.add_lag(std::slice::from_mut(&mut described)).await;
         Ok(described)
@@ -150,14 +149,6 @@ impl Admin {
     /// Describes several groups in the given order, with one request to each coordinator. An
     /// unknown group is returned with its error.
     pub async fn describe_groups<S: AsRef<str>>(
-        &self,
-        groups: &[S],
-    ) -> Result<Vec<DescribedGroup>, AdminError> {
-        Ok(self.describe_groups_and_queues(groups).await?.into_iter().map(|it| it.group).collect())
-    }
-
-    /// Like [`Self::describe_groups`], with the figures of those groups that are queues.
-    pub async fn describe_groups_and_queues<S: AsRef<str>>(
         &self,
         groups: &[S],
     ) -> Result<Vec<GroupDetails>, AdminError> {
@@ -434,7 +425,7 @@ fn missing(group: &str, error: ApiError) -> DescribedGroup {
     DescribedGroup {
         error: Some(error),
         group: group.to_owned(),
-        kind: thalweg_protocol::native::GroupKind::Consumer,
+        kind: GroupKind::Consumer,
         state: GroupState::Empty,
         epoch: thalweg_protocol::GroupEpoch::new(-1),
         assignor: String::new(),

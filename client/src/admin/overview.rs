@@ -97,14 +97,8 @@ pub struct ClusterProblem {
 }
 
 impl ClusterOverview {
-    /// Like [`Admin::check_cluster`], without asking all brokers again.
-    pub async fn check(&self, stop: Option<BrokerId>) -> Result<CheckClusterResponse, AdminError> {
-        let admin = &self.admin;
-        let request = CheckClusterRequest { stop };
-        admin.router.ask_cluster("check the cluster", admin.any(), &request, |it, _| Ok(it)).await
-    }
-
-    /// Like [`Self::check`], with the remedy, the broker and the topics of each finding.
+    /// Checks the cluster like [`Admin::check_cluster`], without asking all brokers again. Each
+    /// problem has its remedy, its broker and its topics.
     pub async fn problems(&self, stop: Option<BrokerId>) -> Result<ClusterProblems, AdminError> {
         let admin = &self.admin;
         let request = ListProblemsRequest { stop };
@@ -199,7 +193,9 @@ impl Admin {
         &self,
         stop: Option<BrokerId>,
     ) -> Result<CheckClusterResponse, AdminError> {
-        self.overview().await?.check(stop).await
+        let admin = self.overview().await?.admin;
+        let request = CheckClusterRequest { stop };
+        admin.router.ask_cluster("check the cluster", admin.any(), &request, |it, _| Ok(it)).await
     }
 
     /// Asks each broker that `newest` lists, and replaces `newest` by each newer description.

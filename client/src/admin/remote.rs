@@ -152,7 +152,7 @@ pub struct RemoteVerification {
 
 /// The options of [`Admin::attach_remote`]. By default the cluster only reads the store, so that a
 /// drill cannot harm the cluster that writes to it.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 #[must_use = "`Admin::attach_remote` attaches the store"]
 #[expect(clippy::struct_excessive_bools, reason = "independent switches of a request")]
 pub struct AttachRemote {
@@ -161,6 +161,7 @@ pub struct AttachRemote {
     discard_local: bool,
     accept_unread: bool,
     accepted: &'static [&'static str],
+    catalog: Option<String>,
 }
 
 impl AttachRemote {
@@ -173,6 +174,12 @@ impl AttachRemote {
     /// its uploads.
     pub const fn take_over(mut self, take_over: bool) -> Self {
         self.take_over = take_over;
+        self
+    }
+
+    /// Continues from the catalog with this name instead of the newest.
+    pub fn catalog(mut self, name: impl Into<String>) -> Self {
+        self.catalog = Some(name.into());
         self
     }
 
@@ -400,41 +407,27 @@ impl Admin {
     /// advances, the call continues beyond the API timeout. The offsets of groups stay: move them
     /// back to the start of each range in [`RemoteAttachment::replaced`].
     pub async fn attach_remote(&self, how: AttachRemote) -> Result<RemoteAttachment, AdminError> {
-        self.attach(how, None, false).await
+        self.attach(how, false).await
     }
 
     /// Returns the effect that [`Self::attach_remote`] would have, and changes nothing.
     pub async fn validate_attach(&self, how: AttachRemote) -> Result<RemoteAttachment, AdminError> {
-        self.attach(how, None, true).await
-    }
-
-    /// Like [`Self::attach_remote`], but continues from the catalog with this name.
-    pub async fn attach_remote_at(
-        &self,
-        how: AttachRemote,
-        catalog: &str,
-    ) -> Result<RemoteAttachment, AdminError> {
-        self.attach(how, Some(catalog), false).await
-    }
-
-    /// Returns the effect that [`Self::attach_remote_at`] would have, and changes nothing.
-    pub async fn validate_attach_at(
-        &self,
-        how: AttachRemote,
-        catalog: &str,
-    ) -> Result<RemoteAttachment, AdminError> {
-        self.attach(how, Some(catalog), true).await
+        self.attach(how, true).await
     }
 
     async fn attach(
         &self,
         how: AttachRemote,
-        catalog: Option<&str>,
         validate_only: bool,
     ) -> Result<RemoteAttachment, AdminError> {
-        let AttachRemote { take_over, ignore_catalog, discard_local, accept_unread, accepted } =
-            how;
-        let catalog = catalog.map(str::to_owned);
+        let AttachRemote {
+            take_over,
+            ignore_catalog,
+            discard_local,
+            accept_unread,
+            accepted,
+            catalog,
+        } = how;
         let request = AttachRemoteRequest {
             take_over,
             ignore_catalog,

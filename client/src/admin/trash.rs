@@ -14,7 +14,7 @@ use super::{Admin, refused};
 use crate::error::AdminError;
 use crate::router::TargetBroker;
 
-/// The deletion of a topic, for [`Admin::delete_topic_with`].
+/// The deletion of a topic, for [`Admin::delete_topic`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct DeleteTopic {
@@ -39,6 +39,12 @@ impl DeleteTopic {
     pub const fn validate_only(mut self, validate_only: bool) -> Self {
         self.wire.validate_only = validate_only;
         self
+    }
+}
+
+impl<S: AsRef<str> + ?Sized> From<&S> for DeleteTopic {
+    fn from(name: &S) -> Self {
+        Self::new(name.as_ref())
     }
 }
 
@@ -117,9 +123,13 @@ impl RestoreTopic {
 
 /// The trash.
 impl Admin {
-    /// Like [`Self::delete_topic`], and tells until when the deletion can be undone.
-    pub async fn delete_topic_with(&self, topic: DeleteTopic) -> Result<DeletedTopic, AdminError> {
-        self.ask_to_delete(topic.wire).await
+    /// Deletes a topic and all its records, and tells until when [`Self::restore_topic`] can bring
+    /// it back. Takes a name or a [`DeleteTopic`].
+    pub async fn delete_topic(
+        &self,
+        topic: impl Into<DeleteTopic>,
+    ) -> Result<DeletedTopic, AdminError> {
+        self.ask_to_delete(topic.into().wire).await
     }
 
     fn ask_to_delete(

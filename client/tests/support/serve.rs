@@ -15,7 +15,7 @@ use thalweg_protocol::frame::{
 use thalweg_protocol::native::{
     Acks, AlterTopicsRequest, AlterTopicsResponse, Api, ApiError, ApiRange, CallRegistryRequest,
     CallRegistryResponse, CreateTopicsRequest, CreateTopicsResponse, CreatedTopic,
-    DeleteRecordsRequest, DeleteRecordsResponse, DeleteTopicsRequest, DeleteTopicsResponse,
+    DeleteRecordsRequest, DeleteRecordsResponse, DeleteTopicRequest, DeleteTopicResponse,
     DeletedRecordsPartition, DeletedRecordsTopic, DescribeClusterResponse, DescribeTopicsRequest,
     DescribeTopicsResponse, DescribedPartition, DescribedTopic, EpochEnd, FetchRequest,
     FetchResponse, FetchedPartition, FetchedTopic, HandshakeRequest, HandshakeResponse,
@@ -178,7 +178,7 @@ impl Server {
             Api::Fetch => self.fetch(&header, body, answers, cut),
             Api::ListOffsets => Self::reply(&header, answers, &self.list_offsets(body)),
             Api::CreateTopics => Self::reply(&header, answers, &self.create_topics(body)),
-            Api::DeleteTopics => Self::reply(&header, answers, &self.delete_topics(body)),
+            Api::DeleteTopic => Self::reply(&header, answers, &self.delete_topic(body)),
             Api::AlterTopics => Self::reply(&header, answers, &self.alter_topics(body)),
             Api::DescribeTopics => Self::reply(&header, answers, &self.describe_topics(body)),
             Api::DescribeCluster => Self::reply(&header, answers, &self.describe_cluster()),
@@ -568,18 +568,16 @@ impl Server {
         CreateTopicsResponse { topics: topics.collect() }
     }
 
-    fn delete_topics(&self, body: Reader) -> DeleteTopicsResponse {
-        let request: DeleteTopicsRequest = decode_body(body).unwrap();
-        let mut state = self.state.lock().unwrap();
-        let topics = request.names.into_iter().map(|name| TopicResult {
-            error: state
-                .topics
-                .remove(&name)
+    fn delete_topic(&self, body: Reader) -> DeleteTopicResponse {
+        let request: DeleteTopicRequest = decode_body(body).unwrap();
+        let deleted = self.state.lock().unwrap().topics.remove(&request.name);
+        DeleteTopicResponse {
+            error: deleted
                 .is_none()
                 .then(|| ApiError::new(ErrorCode::UnknownTopic, "no such topic")),
-            name,
-        });
-        DeleteTopicsResponse { topics: topics.collect() }
+            topic: deleted.map_or(TopicId::NONE, |topic| topic.id),
+            expiry: None,
+        }
     }
 
     fn alter_topics(&self, body: Reader) -> AlterTopicsResponse {

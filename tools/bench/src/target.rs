@@ -243,5 +243,5 @@ fn adopt(plan: &mut Plan, topic: &DescribedTopic) -> Result<(), Failure> {
 
 /// Bypasses the trash, in which the records of a measurement would only fill the disks.
 pub(super) async fn purge_topic(admin: &Admin, name: &str) -> Result<(), AdminError> {
-    admin.delete_topic_with(DeleteTopic::new(name).purge(true)).await.map(drop)
+    admin.delete_topic(DeleteTopic::new(name).purge(true)).await.map(drop)
 }

@@ -131,7 +131,7 @@ impl Members {
         let asking = async {
             loop {
                 ticks.tick().await;
-                let group = admin.describe_group(GROUP).await?;
+                let group = admin.describe_group(GROUP).await?.group;
                 let counted = self.counted.locked();
                 if condition(&group, &counted) {
                     return Ok::<_, AdminError>(group.clone());
@@ -266,7 +266,7 @@ fn start_consumer(address: &str, counted: &SharedCounts) -> Result<Child, Failur
 /// The ids of the group's members. The group does not exist before its first member joins.
 async fn member_ids(admin: &Admin) -> Result<BTreeSet<String>, AdminError> {
     match admin.describe_group(GROUP).await {
-        Ok(group) => Ok(group.members.into_iter().map(|it| it.member).collect()),
+        Ok(details) => Ok(details.group.members.into_iter().map(|it| it.member).collect()),
         Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => Ok(BTreeSet::new()),
         Err(error) => Err(error),
     }

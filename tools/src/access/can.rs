@@ -61,7 +61,7 @@ impl CanArgs {
         let operation = self.operation;
         let admin = self.connect.client()?.admin();
         let decision = admin
-            .explain_member_access(user, &self.member_of, operation, *kind, resource, self.host)
+            .explain_access(user, &self.member_of, operation, *kind, resource, self.host)
             .await?;
         let allowed = decision.allowed;
         let super_user = decision.super_user;

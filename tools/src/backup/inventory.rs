@@ -323,7 +323,7 @@ pub(super) async fn denied_groups(admin: &Admin) -> Result<Vec<String>, Failure>
 async fn forbidden_groups(admin: &Admin, names: &[&str]) -> Result<Vec<String>, Failure> {
     let mut forbidden = Vec::new();
     for names in names.chunks(GROUPS_AT_ONCE) {
-        for group in admin.describe_groups(names).await? {
+        for GroupDetails { group, .. } in admin.describe_groups(names).await? {
             if group.error.is_some_and(|error| error.code == ErrorCode::NotAuthorized) {
                 forbidden.push(group.group);
             }
@@ -369,7 +369,7 @@ async fn describe_groups(admin: &Admin) -> Result<Vec<GroupDetails>, Failure> {
     let names: Vec<&str> = listing.groups.iter().map(|it| it.group.as_str()).collect();
     let mut groups = Vec::with_capacity(names.len());
     for names in names.chunks(GROUPS_AT_ONCE) {
-        for details in admin.describe_groups_and_queues(names).await? {
+        for details in admin.describe_groups(names).await? {
             let group = &details.group;
             match &group.error {
                 None => groups.push(details),

@@ -50,7 +50,7 @@ impl DeleteArgs {
         let is_queue = groups::is_queue(&admin, &self.group).await?;
         if !self.yes {
             // Report a misspelt name before asking for confirmation.
-            let details = admin.describe_group_or_queue(&self.group).await?;
+            let details = admin.describe_group(&self.group).await?;
             let shown = groups::committed(&details.group).len();
             if shown == 0
                 && let Some(warning) = trash::hidden_offsets_warning(&admin).await

@@ -89,7 +89,7 @@ fn print(inspected: &Inspected, console: &mut Console) -> Result<(), Failure> {
         "group {}   {}   kind {}   assignor {}   epoch {}",
         group.group,
         groups::state(group.state),
-        groups::kind(group.kind, false),
+        groups::kind(group.kind),
         if group.assignor.is_empty() { "-" } else { &group.assignor },
         group.epoch,
     ))?;

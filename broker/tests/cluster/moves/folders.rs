@@ -27,7 +27,7 @@ impl Scene {
             let dirs = &self.cluster.config(broker).data_dirs;
             let folder = dirs[0].join(topic_partition.to_string());
             until("the folder is created", || folder.exists()).await;
-            within(admin.delete_topic_with(DeleteTopic::new(name).purge(true))).await.unwrap();
+            within(admin.delete_topic(DeleteTopic::new(name).purge(true))).await.unwrap();
             let is_gone = || !folder.exists() && !folder.with_extension("deleted").exists();
             until("the folder is deleted", is_gone).await;
         }
@@ -44,9 +44,7 @@ async fn cancelled_move_and_deleted_topic_leave_no_folder() {
 
     scene.start_move(&[2]).await;
     scene.until_folders(2, &[""]).await;
-    within(scene.client.admin().delete_topic_with(DeleteTopic::new(TOPIC).purge(true)))
-        .await
-        .unwrap();
+    within(scene.client.admin().delete_topic(DeleteTopic::new(TOPIC).purge(true))).await.unwrap();
     for broker in [1, 2] {
         scene.until_folders(broker, &[]).await;
     }

@@ -44,7 +44,7 @@ async fn create_use_and_delete(client: &Client, producer: &Producer, number: usi
         within(client.consumer().topic(&name, StartAt::Earliest).build()).await.unwrap();
     within(consumer.next()).await.unwrap().unwrap();
     drop(consumer);
-    within(admin.delete_topic_with(DeleteTopic::new(&name).purge(true))).await.unwrap();
+    within(admin.delete_topic(DeleteTopic::new(&name).purge(true))).await.unwrap();
 }
 
 /// Lets these topics come and go. Returns the smallest heap during the last quarter of them:

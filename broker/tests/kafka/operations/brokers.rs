@@ -90,7 +90,7 @@ async fn broker_is_unregistered_only_without_loss() {
         .controller
         .client()
         .admin()
-        .delete_topic_with(DeleteTopic::new("events").purge(true))
+        .delete_topic(DeleteTopic::new("events").purge(true))
         .await
         .unwrap();
     // A client repeats the request if its response is lost.

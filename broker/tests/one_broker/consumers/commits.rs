@@ -31,7 +31,7 @@ async fn current_records_are_committed_by_the_next_call() {
     // The consumer is dropped without closing, so the third record is not committed.
     drop(consumer);
     until_async("leaving", async || {
-        client.admin().describe_group(GROUP).await.unwrap().members.is_empty()
+        client.admin().describe_group(GROUP).await.unwrap().group.members.is_empty()
     })
     .await;
     let mut consumer = subscribed(&client, &["events"]).build().await.unwrap();
@@ -149,7 +149,7 @@ async fn reset_with_active_members_is_refused() {
     admin.commit_group_offsets(GROUP, planned.iter().map(CommitOffset::from)).await.unwrap();
     let offsets = admin.group_offsets(GROUP).await.unwrap();
     assert!(offsets.iter().all(|one| one.offset == Offset::new(7)), "{offsets:?}");
-    let described = admin.describe_group(GROUP).await.unwrap();
+    let described = admin.describe_group(GROUP).await.unwrap().group;
     assert!(described.offsets[0].partitions.iter().all(|one| one.lag_records == 3));
     admin.delete_group_offsets(GROUP, "events", [0]).await.unwrap();
     assert_eq!(admin.group_offsets(GROUP).await.unwrap().len(), 1);
@@ -158,8 +158,8 @@ async fn reset_with_active_members_is_refused() {
     admin.delete_group(GROUP).await.unwrap();
     assert!(admin.list_groups(&[]).await.unwrap().groups.is_empty());
     let described = admin.describe_groups(&[GROUP, "other"]).await.unwrap();
-    let unknown = |one: &thalweg_client::DescribedGroup| {
-        one.error.as_ref().is_some_and(|error| error.code == ErrorCode::UnknownGroup)
+    let unknown = |one: &thalweg_client::GroupDetails| {
+        one.group.error.as_ref().is_some_and(|error| error.code == ErrorCode::UnknownGroup)
     };
     assert!(described.len() == 2 && described.iter().all(unknown), "{described:?}");
 }
@@ -173,7 +173,7 @@ async fn descriptions_of_many_groups_are_batched() {
     let names: Vec<String> = (0..40_000).map(|number| format!("nobody-{number}")).collect();
     let described = within(client.admin().describe_groups(&names)).await.unwrap();
     assert_eq!(described.len(), names.len());
-    for (group, name) in described.iter().zip(&names) {
+    for (group, name) in described.iter().map(|it| &it.group).zip(&names) {
         let code = group.error.as_ref().map(|error| error.code);
         assert_eq!((&group.group, code), (name, Some(ErrorCode::UnknownGroup)));
     }

@@ -43,7 +43,7 @@ async fn uncommitted_records_of_a_dead_member() {
     let one = MemberTask::start(subscribed(&client, &["events"])).await;
     shared(&[&one], &[2]).await;
     until("reading everything", || tally(&[&one]).len() == 20).await;
-    let described = client.admin().describe_group(GROUP).await.unwrap();
+    let described = client.admin().describe_group(GROUP).await.unwrap().group;
     assert!(described.members.iter().all(|member| member.member != dead));
     one.close().await;
     assert!(fixture.stop());
@@ -60,7 +60,7 @@ async fn static_member_restarts_without_a_rebalance() {
     let had = one.owned();
     let events = other.seen.lock().unwrap().events.len();
     one.close().await;
-    let described = client.admin().describe_group(GROUP).await.unwrap();
+    let described = client.admin().describe_group(GROUP).await.unwrap().group;
     assert_eq!(described.members.len(), 2, "it is only absent");
     let again = MemberTask::start(subscribed(&client, &["events"]).instance("one")).await;
     shared(&[&other, &again], &[2, 2]).await;
@@ -142,7 +142,7 @@ async fn coordinator_restart_keeps_members_and_offsets() {
     }
     until("reading on", || tally(&[&one, &two]).len() == 80).await;
     assert_eq!([one.owned(), two.owned()], before, "no partition moved");
-    let described = client.admin().describe_group(GROUP).await.unwrap();
+    let described = client.admin().describe_group(GROUP).await.unwrap().group;
     assert_eq!(described.members.len(), 2);
     assert!(described.members.iter().any(|member| member.member == one.id));
 }
@@ -171,7 +171,7 @@ async fn rejoin_after_outage_longer_than_session() {
         config.listeners = vec![listener(&address)];
     });
     shared(&[&one, &two], &[2, 2]).await;
-    let described = client.admin().describe_group(GROUP).await.unwrap();
+    let described = client.admin().describe_group(GROUP).await.unwrap().group;
     let mut ids: Vec<_> = described.members.iter().map(|member| &member.member).collect();
     ids.sort_unstable();
     let mut expected = [&one.id, &two.id];
@@ -210,7 +210,7 @@ async fn slow_processing_is_limited_by_the_guard() {
     })
     .await;
     until_async("leaving", async || {
-        client.admin().describe_group(GROUP).await.unwrap().members.is_empty()
+        client.admin().describe_group(GROUP).await.unwrap().group.members.is_empty()
     })
     .await;
     let record = within(consumer.next()).await.unwrap().unwrap();
@@ -221,7 +221,7 @@ async fn slow_processing_is_limited_by_the_guard() {
 /// Waits until the group has committed this offset in its only topic.
 async fn await_commit(client: &Client, offset: i64) {
     until_async("the commit", async || {
-        let described = client.admin().describe_group(GROUP).await.unwrap();
+        let described = client.admin().describe_group(GROUP).await.unwrap().group;
         let mut partitions = described.offsets.iter().flat_map(|topic| &topic.partitions);
         partitions.any(|partition| partition.committed == Offset::new(offset))
     })

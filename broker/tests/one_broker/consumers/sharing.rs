@@ -30,11 +30,11 @@ async fn partitions_of_a_leaving_member_move() {
 
     // Members learn their assignments before the coordinator learns that they have applied them.
     until_async("being stable", async || {
-        let described = client.admin().describe_group(GROUP).await.unwrap();
+        let described = client.admin().describe_group(GROUP).await.unwrap().group;
         described.state == GroupState::Stable
     })
     .await;
-    let described = client.admin().describe_group(GROUP).await.unwrap();
+    let described = client.admin().describe_group(GROUP).await.unwrap().group;
     assert_eq!(described.members.len(), 3);
     assert!(described.members.iter().all(|member| member.client_name == "test"));
     assert!(described.members.iter().all(|member| member.host.starts_with("127.0.0.1")));

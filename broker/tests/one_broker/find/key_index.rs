@@ -86,13 +86,7 @@ async fn pause_for_the_rate_delays_no_deletion_and_no_stop() {
     assert_eq!(setup.find(setup.by_key("key-7")).await, HITS);
     assert!(setup.files("keys") <= 1 && setup.files("log") > 7);
 
-    setup
-        .fixture
-        .client()
-        .admin()
-        .delete_topic_with(DeleteTopic::new(TOPIC).purge(true))
-        .await
-        .unwrap();
+    setup.fixture.client().admin().delete_topic(DeleteTopic::new(TOPIC).purge(true)).await.unwrap();
     let is_freed = async || {
         !setup.first_segment("log").exists()
             && setup.directory_metric("thalweg_pinned_deleted_bytes").await < 1.0

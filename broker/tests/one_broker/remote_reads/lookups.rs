@@ -89,7 +89,7 @@ async fn lag_counts_remote_records_but_no_trailing_marker() {
         let commit = CommitOffset::new(OLD, 0, Offset::new(committed));
         admin.commit_group_offsets("audit", [commit]).await.unwrap();
         until_async("the lag is known", async || {
-            let described = admin.describe_group("audit").await.unwrap();
+            let described = admin.describe_group("audit").await.unwrap().group;
             let found = &described.offsets[0].partitions[0];
             let is_right = found.lag_records == lag && found.lag_ms >= 0;
             if is_right { Ok(()) } else { Err(format!("{found:?}")) }

@@ -85,7 +85,8 @@ async fn join(broker: &GroupBroker, members: usize) -> Result<f64, Failure> {
     }));
     let reading = reading.await?;
     wait_until("the group is stable", async || {
-        Ok(owned.is_balanced() && admin.describe_group(&name).await?.state == GroupState::Stable)
+        Ok(owned.is_balanced()
+            && admin.describe_group(&name).await?.group.state == GroupState::Stable)
     })
     .await?;
     let elapsed = started.elapsed();

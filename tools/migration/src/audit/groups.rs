@@ -50,7 +50,7 @@ async fn target_names(admin: &Admin) -> Result<Vec<String>, Failure> {
 async fn describe(admin: &Admin, names: &[String]) -> Result<Vec<DescribedGroup>, Failure> {
     let mut described = Vec::new();
     for names in names.chunks(DESCRIBED_MAX) {
-        described.extend(admin.describe_groups(names).await?);
+        described.extend(admin.describe_groups(names).await?.into_iter().map(|it| it.group));
     }
     Ok(described)
 }

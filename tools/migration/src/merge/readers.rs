@@ -49,7 +49,7 @@ impl<'a> TopicReader<'a> {
         pair: &'a MergedPair<'a>,
         hold: u64,
     ) -> Result<Vec<Self>, Failure> {
-        let (listing, _) = pair.admin.list_groups_and_queues(&[]).await?;
+        let listing = pair.admin.list_groups(&[]).await?;
         if let Some(finding) = unlisted(&listing.missing) {
             return Err(pair.refusal([finding]));
         }

@@ -207,14 +207,13 @@ async fn find_letter_mirrors(
     promoted: &[String],
     found: &mut Vec<(String, String)>,
 ) -> Result<(), Failure> {
-    let (_, queues) = admin.list_groups_and_queues(&[]).await?;
-    for queue in queues {
+    for queue in admin.list_groups(&[]).await?.queues() {
         if let Ok(Some(topic)) = find_letter_topic(admin, &queue).await
             && !promoted.contains(&topic)
             && let Ok(described) = admin.describe_topic_metadata(&topic).await
             && mirror_source(&described).is_some()
-            && let Ok(group) = admin.describe_group(&queue).await
-            && group.offsets.iter().any(|read| promoted.contains(&read.name))
+            && let Ok(details) = admin.describe_group(&queue).await
+            && details.group.offsets.iter().any(|read| promoted.contains(&read.name))
         {
             found.push((queue, topic));
         }

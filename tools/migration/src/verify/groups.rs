@@ -60,7 +60,7 @@ async fn read_ours(
 ) -> Result<Option<OurGroup>, Failure> {
     let described = match admin.describe_group(name).await {
         Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => return Ok(None),
-        described => described?,
+        details => details?.group,
     };
     let mut ours = OurGroup { described, exported: Vec::new(), is_queue: false };
     // A group with members is not compared.

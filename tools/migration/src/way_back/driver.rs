@@ -265,7 +265,7 @@ impl<'a> WayBack<'a> {
         group: &'b str,
     ) -> LocalBoxFuture<'b, Result<PositionsWithWarnings, Failure>> {
         Box::pin(async move {
-            let described = self.admin.describe_group(group).await?;
+            let described = self.admin.describe_group(group).await?.group;
             if !described.members.is_empty() {
                 return Err(conflict(format!("group {group} has members here; stop them first")));
             }

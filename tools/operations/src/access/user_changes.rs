@@ -194,7 +194,7 @@ pub fn block<'a>(admin: &'a Admin, user: &'a str) -> BoxFuture<'a, Changed> {
         let acls = blocking(user);
         if let Some(Acl { operation, pattern, .. }) = acls.first()
             && admin
-                .explain_access(user, *operation, pattern.resource, &pattern.name, None)
+                .explain_access(user, &[], *operation, pattern.resource, &pattern.name, None)
                 .await?
                 .super_user
         {

@@ -65,7 +65,7 @@ impl GroupOffsets {
         self.error = listing.missing.first().map(|shard| shard.error.to_string());
         let names: Vec<String> = listing.groups.into_iter().map(|it| it.group).collect();
         for names in names.chunks(DESCRIBED_MAX) {
-            for group in admin.describe_groups_and_queues(names).await? {
+            for group in admin.describe_groups(names).await? {
                 self.add(&group, topic);
             }
         }

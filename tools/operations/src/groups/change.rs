@@ -81,7 +81,7 @@ pub async fn alter(
 
 /// Deletes a group without members, and all its offsets.
 pub async fn delete(admin: &Admin, group: &str) -> Result<GroupDone, Failure> {
-    let details = admin.describe_group_or_queue(group).await?;
+    let details = admin.describe_group(group).await?;
     let offsets = committed(&details.group).len();
     let hidden_topics = Some(details.hidden_topics).filter(|count| *count > 0);
     admin.delete_group(group).await?;
@@ -105,7 +105,7 @@ impl OffsetDeletion {
         scopes: &'a [TopicScope],
     ) -> BoxFuture<'a, Result<Self, Failure>> {
         Box::pin(async move {
-            let known = committed(&admin.describe_group(group).await?);
+            let known = committed(&admin.describe_group(group).await?.group);
             let mut topics = Vec::new();
             for scope in scopes {
                 let partitions = scope.partitions_of(&admin.describe_topic(&scope.topic).await?)?;

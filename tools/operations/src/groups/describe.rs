@@ -57,7 +57,7 @@ impl Inspected {
 /// Describes and diagnoses a group of any kind.
 pub fn inspect<'a>(admin: &'a Admin, name: &'a str) -> BoxFuture<'a, Result<Inspected, Failure>> {
     Box::pin(async move {
-        let mut details = admin.describe_group_or_queue(name).await.map_err(with_topic_hint)?;
+        let mut details = admin.describe_group(name).await.map_err(with_topic_hint)?;
         correct_lag(&mut details);
         let group = details.group.clone();
         let is_queue = details.queue.is_some();
@@ -209,7 +209,7 @@ impl GroupDescription {
             diagnosis: diagnosed.diagnosis.clone(),
             advice: diagnosed.advice(),
             commit_interval_ms: diagnosed.progress.commit_interval.map(values::ms),
-            kind: show::kind(group.kind, diagnosed.queue.is_some()),
+            kind: show::kind(group.kind),
             epoch: group.epoch.get(),
             rebalances: group.rebalances,
             stall_ms: group.stall_ms,

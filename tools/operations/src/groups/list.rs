@@ -66,11 +66,11 @@ pub fn list<'a>(
     order: GroupOrder,
 ) -> BoxFuture<'a, Result<Listing<GroupSummary>, Failure>> {
     Box::pin(async move {
-        let (listing, queue_names) = admin.list_groups_and_queues(states).await?;
+        let listing = admin.list_groups(states).await?;
         let names: Vec<String> = listing.groups.iter().map(|it| it.group.clone()).collect();
         let mut details = Vec::new();
         for names in names.chunks(DESCRIBED_MAX) {
-            details.extend(admin.describe_groups_and_queues(names).await?);
+            details.extend(admin.describe_groups(names).await?);
         }
         let (described, mut queues) = Queues::split(details);
         let holds = find_causes(admin, &described, &mut queues).await;
@@ -79,7 +79,7 @@ pub fn list<'a>(
             let diagnosed = group.error.is_none().then(|| Diagnosed::once(group, &queues, &holds));
             let status = diagnosed.as_ref().map(|it| it.status);
             if statuses.is_empty() || status.is_none_or(|status| statuses.contains(&status)) {
-                let kind = show::kind(listed.kind, queue_names.contains(&listed.group));
+                let kind = show::kind(listed.kind);
                 let summary = summary(listed, kind, group, diagnosed.as_ref());
                 groups.push((diagnosed.map(|it| it.sort_key()), summary));
             }

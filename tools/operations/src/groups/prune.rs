@@ -88,7 +88,7 @@ impl Pruning {
             names.retain(|name| name.starts_with(&filter.prefix));
             let mut pruning = Self::default();
             for names in names.chunks(DESCRIBED_MAX) {
-                for details in admin.describe_groups_and_queues(names).await? {
+                for details in admin.describe_groups(names).await? {
                     match filter.judge(&details) {
                         GroupUse::Unused => pruning.groups.push(UnusedGroup::of(&details)),
                         GroupUse::RecentlyUsed => pruning.recently_used += 1,
@@ -111,7 +111,7 @@ impl Pruning {
         Box::pin(async move {
             for groups in self.groups.chunks_mut(DESCRIBED_MAX) {
                 let names: Vec<String> = groups.iter().map(|it| it.group.clone()).collect();
-                let described = admin.describe_groups_and_queues(&names).await?;
+                let described = admin.describe_groups(&names).await?;
                 let mut deletions = Vec::new();
                 for (group, details) in groups.iter_mut().zip(described) {
                     if filter.judge(&details) == GroupUse::Unused {

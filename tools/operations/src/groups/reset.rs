@@ -135,7 +135,7 @@ pub fn plan_reset<'a>(
 ) -> BoxFuture<'a, Result<Warned<ResetPlan>, Failure>> {
     Box::pin(async move {
         // For an unknown group, the reset commits its first offsets.
-        let details = match admin.describe_group_or_queue(group).await {
+        let details = match admin.describe_group(group).await {
             Err(AdminError::Refused { code: ErrorCode::UnknownGroup, .. }) => None,
             details => Some(details?),
         };

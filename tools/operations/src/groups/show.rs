@@ -26,10 +26,9 @@ pub const fn state(state: GroupState) -> &'static str {
     }
 }
 
-/// The protocol calls a queue a consumer group, because released clients know no third kind.
-pub const fn kind(kind: GroupKind, is_queue: bool) -> &'static str {
+pub const fn kind(kind: GroupKind) -> &'static str {
     match kind {
-        _ if is_queue => "queue",
+        GroupKind::Queue => "queue",
         GroupKind::Consumer => "consumer",
         GroupKind::Classic => "classic",
     }

@@ -136,7 +136,7 @@ pub(super) fn reports_at(
             Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => {
                 return Ok(BTreeMap::new());
             }
-            group => group?,
+            details => details?.group,
         };
         let mut reports = BTreeMap::new();
         for topic in &group.offsets {

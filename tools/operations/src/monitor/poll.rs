@@ -217,11 +217,7 @@ async fn groups(admin: &Admin, choice: GroupChoice) -> Result<PolledGroups, Admi
     let mut listing = admin.list_groups(&[]).await?;
     let left_out = choose(&mut listing.groups, choice);
     let names: Vec<String> = listing.groups.into_iter().map(|it| it.group).collect();
-    let details = if names.is_empty() {
-        Vec::new()
-    } else {
-        admin.describe_groups_and_queues(&names).await?
-    };
+    let details = if names.is_empty() { Vec::new() } else { admin.describe_groups(&names).await? };
     let (mut described, queues) = Queues::split(details);
     let mut unknown = unknown::by_cause(&listing.missing, &described);
     unknown.extend(left_out);

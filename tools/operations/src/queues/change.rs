@@ -203,7 +203,7 @@ async fn is_auto_created(admin: &Admin, group: &str) -> bool {
 }
 
 pub(super) async fn idle_group(admin: &Admin, group: &str) -> Result<DescribedGroup, Failure> {
-    let described = admin.describe_group(group).await?;
+    let described = admin.describe_group(group).await?.group;
     if described.members.is_empty() {
         return Ok(described);
     }

@@ -88,8 +88,8 @@ pub async fn letter_topic_warnings(admin: &Admin, deleted: &[String]) -> Vec<Str
     const SEARCH_MAX: Duration = Duration::from_secs(2);
     let mut warnings = Vec::new();
     let search = Box::pin(async {
-        let Ok((_, queues)) = admin.list_groups_and_queues(&[]).await else { return };
-        for queue in queues {
+        let Ok(listing) = admin.list_groups(&[]).await else { return };
+        for queue in listing.queues() {
             if let Ok(Some(topic)) = find_letter_topic(admin, &queue).await
                 && deleted.contains(&topic)
             {

@@ -182,11 +182,11 @@ async fn request(admin: &Admin, options: AttachOptions<'_>) -> Result<RemoteAtta
         .discard_local(options.discard_local)
         .accept_unread(options.accept_unread)
         .accept(options.accepted);
-    let effect = match (options.catalog, options.dry_run) {
-        (None, true) => admin.validate_attach(how).await,
-        (None, false) => admin.attach_remote(how).await,
-        (Some(name), true) => admin.validate_attach_at(how, name).await,
-        (Some(name), false) => admin.attach_remote_at(how, name).await,
+    let how = options.catalog.into_iter().fold(how, AttachRemote::catalog);
+    let effect = if options.dry_run {
+        admin.validate_attach(how).await
+    } else {
+        admin.attach_remote(how).await
     };
     effect.map_err(|error| {
         let codes = codes_of_attach(&error.to_string());

@@ -88,7 +88,7 @@ impl Facts {
         self.failure = listing.missing.first().map(|shard| shard.error.message.clone());
         let names: Vec<_> = listing.groups.into_iter().map(|listed| listed.group).collect();
         for chunk in names.chunks(GROUPS_AT_ONCE) {
-            for details in admin.describe_groups_and_queues(chunk).await? {
+            for details in admin.describe_groups(chunk).await? {
                 match &details.group.error {
                     Some(error) if error.code != ErrorCode::UnknownGroup => {
                         self.failure = Some(error.message.clone());

@@ -99,7 +99,7 @@ pub async fn delete(
     options: DeletionOptions,
 ) -> Result<TopicDeletion, Failure> {
     let request = DeleteTopic::new(topic).purge(options.purge).validate_only(options.validate);
-    let deleted = admin.delete_topic_with(request).await?;
+    let deleted = admin.delete_topic(request).await?;
     Ok(TopicDeletion {
         topic: topic.to_owned(),
         done: if options.validate { "could delete" } else { "deleted" },

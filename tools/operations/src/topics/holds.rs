@@ -12,9 +12,9 @@ pub(super) async fn may_be_held(admin: &Admin, topic: &str) -> bool {
 }
 
 async fn is_held(admin: &Admin, topic: &str) -> Result<bool, AdminError> {
-    let (_, queues) = admin.list_groups_and_queues(&[]).await?;
-    for names in Vec::from_iter(queues).chunks(DESCRIBED_MAX) {
-        for queue in admin.describe_groups(names).await? {
+    let queues = admin.list_groups(&[]).await?.queues();
+    for names in queues.chunks(DESCRIBED_MAX) {
+        for queue in admin.describe_groups(names).await?.into_iter().map(|it| it.group) {
             if has_backlog(&queue, topic) {
                 return Ok(true);
             }

@@ -45,10 +45,10 @@ pub(super) fn overtaking_warnings<'a>(
 }
 
 async fn find(admin: &Admin, topics: &[String]) -> Result<Vec<String>, AdminError> {
-    let (_, queues) = admin.list_groups_and_queues(&[]).await?;
+    let queues = admin.list_groups(&[]).await?.queues();
     let mut warnings = Vec::new();
-    for names in Vec::from_iter(queues).chunks(DESCRIBED_MAX) {
-        for queue in admin.describe_groups(names).await? {
+    for names in queues.chunks(DESCRIBED_MAX) {
+        for queue in admin.describe_groups(names).await?.into_iter().map(|it| it.group) {
             let backlogs: Vec<_> =
                 topics.iter().filter_map(|topic| warning(&queue, topic)).collect();
             if !backlogs.is_empty() && is_ordered(admin, &queue.group).await? {

@@ -59,7 +59,7 @@ async fn tiering_is_paused_switched_off_and_on_again() {
         tiers.iter().any(|it| it.saved_end == Some(Offset::new(1)))
     })
     .await;
-    topic.admin.delete_topic_with(DeleteTopic::new("clock").purge(true)).await.unwrap();
+    topic.admin.delete_topic(DeleteTopic::new("clock").purge(true)).await.unwrap();
     assert_eq!(topic.tiers().await.remote_end, Some(Offset::new(300)));
     topic.assert_holds(0..600);
 
@@ -88,7 +88,7 @@ async fn object_that_arrives_after_its_topics_end_is_swept() {
     let uploads = bucket.mock.requests("PUT");
     topic.append(300..310);
     until("an upload hangs", || bucket.mock.requests("PUT") > uploads).await;
-    topic.admin.delete_topic_with(DeleteTopic::new(NAME).purge(true)).await.unwrap();
+    topic.admin.delete_topic(DeleteTopic::new(NAME).purge(true)).await.unwrap();
     broker.kill();
     bucket.mock.set_fault(MockStoreFault::None);
     until("the object arrives", || bucket.objects() > objects).await;
@@ -145,7 +145,7 @@ async fn deleted_topic_leaves_nothing_in_seaweedfs() {
     topic.append(300..600);
     until("an object is stored", || objects_in_seaweedfs() > objects).await;
     assert_eq!(topic.tiers().await.remote_end, Some(Offset::new(300)));
-    topic.admin.delete_topic_with(DeleteTopic::new(NAME).purge(true)).await.unwrap();
+    topic.admin.delete_topic(DeleteTopic::new(NAME).purge(true)).await.unwrap();
     broker.kill();
 
     let _broker = start(&QUICK);
