@@ -1,8 +1,9 @@
-//! A receipt as text: `TOPIC~PARTITION~OFFSET~ATTEMPT~LEADER_EPOCH~TOPIC_ID`.
+//! A receipt as text: `TOPIC~PARTITION~OFFSET~ATTEMPT~LEADER_EPOCH~TOPIC_ID[~GENERATION]`.
 //!
-//! The text may pass to a client of release 0.3.0 or 0.4.0, which refuses a further part, but
-//! ignores leading zeros. So the *padding* of the four numbers holds the generation plus 1: each
-//! count of leading zeros is a hexadecimal digit. A text without padding has no generation.
+//! During an upgrade, the text may pass to release 0.6.0, which refuses the seventh part. It reads
+//! the generation plus 1 from the *padding* of the four numbers: each count of leading zeros is a
+//! hexadecimal digit. So a generation that fits is still written in that form. This release reads
+//! both forms, which lets the next release write only the seventh part.
 
 use std::fmt;
 use std::str::FromStr;
@@ -17,11 +18,13 @@ impl fmt::Display for LockReceipt {
         let numbers: [i64; 4] =
             [partition.get().into(), offset.get(), (*attempt).into(), leader_epoch.get().into()];
         write!(f, "{topic}")?;
-        for (number, zeros) in numbers.into_iter().zip(padding_of(*generation)) {
+        let padding = generation.and_then(padding_of);
+        for (number, zeros) in numbers.into_iter().zip(padding.unwrap_or_default()) {
             let width = number.to_string().len() + zeros;
             write!(f, "~{number:0width$}")?;
         }
-        write!(f, "~{topic_id}")
+        write!(f, "~{topic_id}")?;
+        generation.filter(|_| padding.is_none()).map_or(Ok(()), |it| write!(f, "~{it}"))
     }
 }
 
@@ -32,11 +35,17 @@ impl FromStr for LockReceipt {
         fn part<T: FromStr>(text: &str) -> Result<T, InvalidReceipt> {
             text.parse().map_err(|_| InvalidReceipt)
         }
-        let parts: Vec<_> = text.splitn(6, '~').collect();
-        let [topic, partition, offset, attempt, leader_epoch, topic_id] = parts[..] else {
+        let parts: Vec<_> = text.split('~').collect();
+        let [topic, partition, offset, attempt, leader_epoch, topic_id, ref rest @ ..] = parts[..]
+        else {
             return Err(InvalidReceipt);
         };
         let padding = [partition, offset, attempt, leader_epoch].map(leading_zeros);
+        let generation = match (rest, generation_of(padding)) {
+            ([], padded) => padded,
+            ([generation], None) => Some(part(generation)?),
+            _ => return Err(InvalidReceipt),
+        };
         let receipt = Self {
             topic: part(topic)?,
             topic_id: part(topic_id)?,
@@ -44,7 +53,7 @@ impl FromStr for LockReceipt {
             offset: Offset::new(part(offset)?),
             attempt: part(attempt)?,
             leader_epoch: LeaderEpoch::new(part(leader_epoch)?),
-            generation: generation_of(padding),
+            generation,
         };
         let is_possible =
             receipt.partition.get() >= 0 && receipt.offset >= Offset::ZERO && receipt.attempt > 0;
@@ -52,11 +61,9 @@ impl FromStr for LockReceipt {
     }
 }
 
-/// Brokers choose generations that fit. A larger generation is left out.
-fn padding_of(generation: Option<u32>) -> [usize; 4] {
-    let code = generation.and_then(|it| u16::try_from(it).ok()?.checked_add(1));
-    let code = usize::from(code.unwrap_or(0));
-    [0x1000_usize, 0x100, 0x10, 0x1].map(|place| code / place % 16)
+fn padding_of(generation: u32) -> Option<[usize; 4]> {
+    let code = usize::from(u16::try_from(generation).ok()?.checked_add(1)?);
+    Some([0x1000_usize, 0x100, 0x10, 0x1].map(|place| code / place % 16))
 }
 
 fn generation_of(padding: [usize; 4]) -> Option<u32> {
@@ -81,44 +88,40 @@ mod tests {
 
     const ID: &str = "01010101-0101-0101-0101-010101010101";
 
-    /// Reads a text as releases 0.3.0 and 0.4.0 do.
-    fn parse_as_released(text: &str) -> LockReceipt {
-        let parts: Vec<_> = text.splitn(6, '~').collect();
-        LockReceipt {
-            topic: parts[0].parse().unwrap(),
-            partition: PartitionIndex::new(parts[1].parse().unwrap()),
-            offset: Offset::new(parts[2].parse().unwrap()),
-            attempt: parts[3].parse().unwrap(),
-            leader_epoch: LeaderEpoch::new(parts[4].parse().unwrap()),
-            topic_id: parts[5].parse().unwrap(),
-            generation: None,
-        }
+    fn parse(text: &str) -> LockReceipt {
+        text.parse().unwrap()
     }
 
     #[test]
-    fn both_parsers_read_receipts_with_generations() {
+    fn receipts_keep_their_generations() {
         for numbers in ["0~0~1~0", "10~200~30~-1", "2147483647~9223372036854775807~65535~7"] {
-            let plain = parse_as_released(&format!("jobs~{numbers}~{ID}"));
-            for generation in (0..=65_534).step_by(31).map(Some).chain([None]) {
+            let plain = parse(&format!("jobs~{numbers}~{ID}"));
+            for generation in (0..70_000).step_by(31).chain([65_535]).map(Some).chain([None]) {
                 let receipt = LockReceipt { generation, ..plain.clone() };
-                let text = receipt.to_string();
-                assert_eq!(parse_as_released(&text), plain, "{text}");
-                assert_eq!(text.parse::<LockReceipt>(), Ok(receipt), "{text}");
+                assert_eq!(parse(&receipt.to_string()), receipt);
             }
         }
     }
 
     #[test]
-    fn receipt_keeps_its_text() {
-        let plain = parse_as_released(&format!("jobs~5~6~7~8~{ID}"));
-        for (generation, numbers) in [
-            (None, "5~6~7~8"),
-            (Some(0), "5~6~7~08"),
-            (Some(0x1202), "05~006~7~0008"),
-            (Some(u32::MAX), "5~6~7~8"),
+    fn only_a_large_generation_gets_a_seventh_part() {
+        let plain = parse(&format!("jobs~5~6~7~8~{ID}"));
+        for (generation, numbers, end) in [
+            (None, "5~6~7~8", ""),
+            (Some(0), "5~6~7~08", ""),
+            (Some(0x1202), "05~006~7~0008", ""),
+            (Some(u32::MAX), "5~6~7~8", "~4294967295"),
         ] {
             let receipt = LockReceipt { generation, ..plain.clone() };
-            assert_eq!(receipt.to_string(), format!("jobs~{numbers}~{}", plain.topic_id));
+            assert_eq!(receipt.to_string(), format!("jobs~{numbers}~{ID}{end}"));
+        }
+    }
+
+    #[test]
+    fn seventh_part_may_hold_any_generation() {
+        assert_eq!(parse(&format!("jobs~5~6~7~8~{ID}~3")).generation, Some(3));
+        for text in [format!("jobs~5~6~7~08~{ID}~3"), format!("jobs~5~6~7~8~{ID}~3~4")] {
+            assert!(text.parse::<LockReceipt>().is_err(), "{text}");
         }
     }
 }

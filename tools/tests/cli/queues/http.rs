@@ -77,13 +77,13 @@ fn receipt_from_before_a_reset_is_refused() {
         post(&http, &format!("mail/{verdict}?receipt={old}"))
             .failed(409, &["lock_lost", "before a reset"]);
     }
-    // The client of an earlier release expects six parts, and keeps only the values of numbers.
+    // Release 0.6.0 expects six parts. A receipt without a generation is valid, too.
     let unpadded =
         |part: &str| part.parse::<i64>().map_or_else(|_| part.to_owned(), |it| it.to_string());
     let parts: Vec<_> = new.split('~').map(unpadded).collect();
     assert_eq!(parts.len(), 6, "{new}");
-    let of_earlier_release = parts.join("~");
-    post(&http, &format!("mail/renew?receipt={of_earlier_release}")).good();
+    let plain = parts.join("~");
+    post(&http, &format!("mail/renew?receipt={plain}")).good();
     post(&http, &format!("mail/accept?receipt={new}")).good();
     await_lag(&broker, 0);
 }
