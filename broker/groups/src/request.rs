@@ -475,8 +475,7 @@ pub enum Request {
 }
 
 impl Request {
-    /// Names the user of a request that may create or use a group or a transactional id. Call this
-    /// only from metadata version 5 on.
+    /// Names the user of a request that may create or use a group or a transactional id.
     #[must_use]
     pub fn sent_by(self, user: &str) -> Self {
         use TransactionRequest::{End, Init};

@@ -41,8 +41,7 @@
 //!
 //! An untrusted clock does not affect sessions, locks and the timeouts of transactions, which use
 //! the monotonic clock. Followers still delete what their leader deletes. At the limit of
-//! transactional ids, a pause refuses a new id. Brokers of 0.3.0 tell their time only as the
-//! controller, so an upgraded controller without upgraded peers counts as a single broker.
+//! transactional ids, a pause refuses a new id.
 
 mod steps;
 #[cfg(test)]

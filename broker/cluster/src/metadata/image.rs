@@ -308,8 +308,7 @@ pub struct Broker {
     pub offline: Vec<DirectoryId>,
     /// Directories that are full or slow. Their replicas lead only if no other in-sync replica can.
     pub troubled: Vec<DirectoryId>,
-    /// Why it is in quarantine, in which all its directories count as troubled. Always `None` below
-    /// metadata version 4.
+    /// Why it is in quarantine, in which all its directories count as troubled.
     pub sickness: Option<Sickness>,
     /// Whether it is excluded from leading and from ISRs, because its heartbeats stopped or because
     /// it has not caught up yet.
@@ -354,7 +353,7 @@ pub struct Topic {
     /// Whether it belongs to the brokers, like `__consumer_offsets`.
     pub internal: bool,
     pub configs: Arc<Configs>,
-    /// Always `None` below metadata version 4.
+    /// `None` only before the migration of metadata below version 4.
     pub factor: Option<Factor>,
     /// Its partitions; the position equals the index.
     pub partitions: Vec<Arc<Partition>>,

@@ -14,7 +14,7 @@ use crate::log::metadata_log::{
 };
 use crate::metadata::entry_id::{EntryId, MetadataIndex, Term};
 use crate::metadata::image::Image;
-use crate::metadata::record::{MetadataRecord, RequestsAnswered, SEVERAL_BROKERS_SINCE};
+use crate::metadata::record::{MetadataRecord, RequestsAnswered};
 use crate::metadata::replay_error::ReplayError;
 use crate::metadata::request_id::{AnsweredRequest, RequestId};
 use crate::metadata_error::{MetadataError, RequestResult};
@@ -232,8 +232,7 @@ fn with_answers(
 ) -> Vec<MetadataRecord> {
     let version = plan.image().metadata_version();
     let mut records = plan.into_records();
-    // Older releases cannot read a record of responses.
-    if !records.is_empty() && version >= SEVERAL_BROKERS_SINCE {
+    if !records.is_empty() {
         let answer = |(id, response): (_, ControllerResponse)| AnsweredRequest {
             id,
             response: response.encode(version),

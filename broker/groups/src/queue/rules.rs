@@ -216,8 +216,6 @@ pub(crate) fn answer_leader(
 }
 
 /// Confirms a step, with `Hurry` if a member may wait at this leader while another is busy.
-/// Only a save with a summary makes a leader busy, so no leader of an earlier release gets
-/// `Hurry`.
 fn confirmation(
     groups: &Groups,
     context: &GroupContext<'_>,

@@ -84,7 +84,7 @@ pub enum QueueStep {
         save: Save,
     },
     /// Names the share consumers that have lately waited for jobs at this leader. It concerns all
-    /// partitions of the call, and needs metadata version 8.
+    /// partitions of the call.
     Idle {
         members: Vec<String>,
     },

@@ -154,7 +154,7 @@ fn two_brokers_lose_trust_and_stamp_the_agreed_time() {
     }
 }
 
-/// A broker whose only peer of 0.3.0 stops being the controller has nobody left to ask.
+/// A broker whose only peer is removed has nobody left to ask.
 #[test]
 fn contradiction_outlasts_the_peer_and_a_restart() {
     for was_alone in [false, true] {

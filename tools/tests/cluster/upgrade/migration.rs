@@ -112,7 +112,7 @@ async fn cluster_migrates_without_a_lost_broker() {
     cluster.kill_all();
     assert_migrates(&mut cluster, &[1, 2]);
     cluster.run(UPGRADE).failed(1, &["`thalweg cluster remove 1`"]);
-    let remove = ["cluster", "remove", "1", "--yes", "--timeout", "1m"];
+    let remove = ["cluster", "remove", "1", "--timeout", "1m"];
     until("the broker is removed", || cluster.run(&remove).code == 0).await;
     until("the version is raised", || cluster.run(UPGRADE).code == 0).await;
     until("it is known", || version(cluster.run(STATUS)) == NEW_VERSION).await;

@@ -1,4 +1,4 @@
-//! The settings of the cluster, and their values in new and upgraded clusters.
+//! The settings of the cluster, and their values in a new cluster.
 
 use std::time::Duration;
 

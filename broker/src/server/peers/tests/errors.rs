@@ -1,5 +1,6 @@
 //! Errors between brokers say what is wrong and what to do.
 
+use thalweg_cluster::{METADATA_VERSION, METADATA_VERSION_MIN};
 use thalweg_harness::{CapturedLog, until};
 use thalweg_protocol::BrokerEpoch;
 use thalweg_protocol::frame::{FrameReader, decode_request_header, response_frame};
@@ -98,8 +99,8 @@ async fn port_for_http_is_no_broker() {
     assert!(error.contains("not the one for HTTP"), "{error}");
 }
 
-/// Starts a broker whose release supports `apis`.
-fn release(apis: Vec<ApiRange>) -> SocketAddr {
+/// Starts a broker whose release supports `apis` and this metadata version.
+fn release(apis: Vec<ApiRange>, metadata_version: u16) -> SocketAddr {
     let socket = bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let address = socket.local_addr().unwrap();
     tokio::spawn(async move {
@@ -115,7 +116,7 @@ fn release(apis: Vec<ApiRange>) -> SocketAddr {
             broker_epoch: BrokerEpoch::new(-1),
             broker_version: "9.0.0".to_owned(),
             apis,
-            features: Vec::new(),
+            features: vec![format!("metadata-version-{metadata_version}")],
             mechanisms: vec!["cluster-loopback".to_owned()],
             frame_bytes_max: 4_096,
             requests_in_flight_max: 1,
@@ -131,10 +132,19 @@ fn release(apis: Vec<ApiRange>) -> SocketAddr {
 #[tokio::test]
 async fn release_without_common_version_says_to_upgrade() {
     let later = |api: &Api| ApiRange { api: api.number(), version_min: 8, version_max: 9 };
-    let address = release(Api::ALL.iter().map(later).collect());
+    let address = release(Api::ALL.iter().map(later).collect(), METADATA_VERSION);
     let links = caller(ClusterId::random(), &ClusterSecret::default(), &[address]);
     let error = links.call(a_call(), TIMEOUT).await.unwrap_err();
     let text = error.to_string();
     assert!(matches!(error, PeerError::NotAccepted { .. }), "{text}");
     assert!(text.contains("versions 8 to 9") && text.contains("upgrade"), "{text}");
+}
+
+#[tokio::test]
+async fn broker_before_the_previous_release_is_refused() {
+    let address = release(Vec::new(), METADATA_VERSION_MIN - 1);
+    let links = caller(ClusterId::random(), &ClusterSecret::default(), &[address]);
+    let error = links.call(a_call(), TIMEOUT).await.unwrap_err();
+    assert!(matches!(error, PeerError::NotAccepted { .. }), "{error}");
+    assert!(error.to_string().contains("start that broker with this release"), "{error}");
 }
