@@ -348,8 +348,8 @@ settings! {
     /// Log level and format.
     pub struct LogConfig in "log" {
         /// The lowest level that is logged, or levels by module, such as
-        /// `info,thalweg_partition=debug`. `thalweg cluster log-level` changes it for a
-        /// time, without a restart.
+        /// `info,thalweg_partition=debug`. `thalweg cluster log-level` changes it for a time,
+        /// without a restart.
         level: String = "info".to_owned(),
             Allowed::Form(
                 "error, warn, info, debug, trace or off, alone or as module=level, separated by commas",

@@ -62,8 +62,8 @@ pub struct TopicSpace {
 }
 
 impl Admin {
-    /// The size and the growth of the topics on each disk of a broker from [`Admin::overview`]. That
-    /// broker is asked once, for at most two seconds.
+    /// The size and the growth of the topics on each disk of a broker from [`Admin::overview`].
+    /// That broker is asked once, for at most two seconds.
     pub async fn disk_contents(
         &self,
         broker: &DescribedBroker,

@@ -2,8 +2,8 @@
 //!
 //! A broker is *unwell* if the cluster lists it as fenced, stopping or sick (it runs, but others
 //! take over its duties). Such a broker may be silent, or answer with outdated metadata. So
-//! [`Admin::overview`] takes the newest description, and waits only briefly for brokers that it shows
-//! as unwell. Its result then serves the questions about the cluster's problems.
+//! [`Admin::overview`] takes the newest description, and waits only briefly for brokers that it
+//! shows as unwell. Its result then serves the questions about the cluster's problems.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -260,8 +260,8 @@ impl Admin {
         ((broker, address), answer)
     }
 
-    /// The settings of a broker from [`Admin::overview`]. Only that broker knows them, so it is asked
-    /// once, for at most two seconds.
+    /// The settings of a broker from [`Admin::overview`]. Only that broker knows them, so it is
+    /// asked once, for at most two seconds.
     pub async fn broker_settings(
         &self,
         broker: &DescribedBroker,

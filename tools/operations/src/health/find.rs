@@ -146,8 +146,8 @@ fn replace(problems: &mut [Problem], better: Problem) -> Option<Problem> {
     None
 }
 
-/// The blocked moves that keep the balancer from repairing the cluster. Without a controller it does
-/// not run.
+/// The blocked moves that keep the balancer from repairing the cluster. Without a controller it
+/// does not run.
 async fn blocked_moves(overview: &ClusterOverview) -> Result<Vec<Problem>, AdminError> {
     if !overview.cluster.is_current || overview.cluster.brokers.len() <= 1 {
         return Ok(Vec::new());

@@ -48,7 +48,7 @@ const RELEASED_WORDS: &[(&str, &[&str])] = &[
             "tools/support/harness/src/testing/samples.rs",
         ],
     ),
-    // An order of groups, a column, and two fields of the JSON of `top`.
+    // An order of groups, a column, and a field of the JSON of `top`.
     (
         "trouble",
         &[
