@@ -179,7 +179,7 @@ impl Admin {
                     },
                 )
                 .await?
-                .map_err(|error| refused(&operation, error))?;
+                .map_err(|error| AdminError::refused(&operation, error))?;
             match (created, request.topics.first()) {
                 (Some(created), _) => Ok(created),
                 (None, Some(asked)) => self.describe_created(&asked.name).await,
@@ -210,14 +210,16 @@ impl Admin {
     }
 
     async fn alter(&self, change: AlterTopic, validate_only: bool) -> Result<(), AdminError> {
-        let operation = format!("alter topic {}", change.wire.name);
+        let name = change.wire.name.clone();
+        let operation = format!("alter topic {name}");
         let request = AlterTopicsRequest { topics: vec![change.wire], validate_only };
         self.router
             .ask_cluster(&operation, TargetBroker::Controller, &request, |answer, _| {
                 final_if_full(succeeded(only(answer.topics)?))
             })
-            .await?
-            .map_err(|error| refused(&operation, error))
+            .await
+            .map_err(|error| error.about_topic(&name))?
+            .map_err(|error| AdminError::refused(&operation, error))
     }
 
     /// Describes a topic: partitions with offsets and sizes, options with their origin.
@@ -248,7 +250,8 @@ impl Admin {
                     let topic = only(answer.topics)?;
                     topic.error.clone().map_or(Ok(topic), Err)
                 })
-                .await?;
+                .await
+                .map_err(|error| error.about_topic(name))?;
             let image = self.router.image();
             let cached =
                 TopicName::new(name).ok().and_then(|name| image.topics.get(&name).cloned());
@@ -385,7 +388,7 @@ impl Admin {
                     error => error.map_or(Ok(Ok(deleted.log_start)), Err),
                 }
             });
-            asked.await?.map_err(|error| refused(&operation, error))
+            asked.await?.map_err(|error| AdminError::refused(&operation, error))
         })
     }
 
@@ -481,14 +484,6 @@ fn final_if_full<T>(result: Result<T, ApiError>) -> Result<Result<T, ApiError>, 
     match result {
         Err(error) if error.code == ErrorCode::StorageFull => Ok(Err(error)),
         other => other.map(Ok),
-    }
-}
-
-fn refused(operation: &str, error: ApiError) -> AdminError {
-    AdminError::Refused {
-        operation: operation.to_owned(),
-        code: error.code,
-        message: error.message,
     }
 }
 

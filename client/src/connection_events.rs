@@ -17,6 +17,12 @@ pub enum ConnectionEvent {
         /// The broker's address.
         address: String,
     },
+    /// Follows `Opened` if the broker offers a login, and the client has neither credentials nor a
+    /// certificate.
+    Anonymous {
+        /// The broker's address.
+        address: String,
+    },
     /// A connection attempt failed. The client retries as long as the connection is needed,
     /// unless TLS or the login has failed for good.
     Failed {
@@ -79,11 +85,14 @@ impl ConnectionEvents {
 
     pub(crate) fn tell(&self, event: ConnectionEvent) {
         let counter = match event {
-            ConnectionEvent::Opened { .. } => &self.counters.opened,
-            ConnectionEvent::Failed { .. } => &self.counters.failed,
-            ConnectionEvent::Lost { .. } => &self.counters.lost,
+            ConnectionEvent::Opened { .. } => Some(&self.counters.opened),
+            ConnectionEvent::Anonymous { .. } => None,
+            ConnectionEvent::Failed { .. } => Some(&self.counters.failed),
+            ConnectionEvent::Lost { .. } => Some(&self.counters.lost),
         };
-        counter.fetch_add(1, Ordering::Relaxed);
+        if let Some(counter) = counter {
+            counter.fetch_add(1, Ordering::Relaxed);
+        }
         if let Some(listener) = &self.listener {
             listener(event);
         }

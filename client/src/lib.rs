@@ -143,8 +143,8 @@ pub use consumer::{
     GroupEvent, GroupPartition, Lag, OnCorrupt, OnOutOfRange, PartitionRange, StartAt, Work,
 };
 pub use error::{
-    AdminError, CallError, ConfigError, ConsumeError, FlushError, SecurityProblem, SendError,
-    TransactionError,
+    AdminError, CallError, ConfigError, ConsumeError, FlushError, RefusalDetail, SecurityProblem,
+    SendError, TransactionError,
 };
 pub use producer::{Delivered, Producer, ProducerBuilder, ProducerStats, Receipt, Receipts};
 pub use queue::{

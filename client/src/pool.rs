@@ -134,9 +134,7 @@ impl Pool {
             match opened.and_then(|connection| self.keep(address, slot, connection)) {
                 Ok(connection) => {
                     self.accepted(address);
-                    self.options
-                        .events
-                        .tell(ConnectionEvent::Opened { address: address.to_string() });
+                    self.tell_opened(address, &connection);
                     Ok(connection)
                 }
                 Err(error) => {
@@ -160,6 +158,16 @@ impl Pool {
         })
     }
 
+    fn tell_opened(&self, address: &str, connection: &Connection) {
+        let ClientOptions { events, credentials, tls, .. } = &*self.options;
+        events.tell(ConnectionEvent::Opened { address: address.to_owned() });
+        let has_identity =
+            credentials.is_some() || tls.as_ref().is_some_and(|it| it.has_certificate());
+        if !has_identity && connection.hello().login_mechanisms().next().is_some() {
+            events.tell(ConnectionEvent::Anonymous { address: address.to_owned() });
+        }
+    }
+
     /// Notes that the broker has accepted TLS and the login.
     fn accepted(&self, address: &Arc<str>) {
         self.was_accepted.store(true, Ordering::Relaxed);
@@ -175,11 +183,9 @@ impl Pool {
         let refused_for = breaker.refused_for(error.security_problem().is_some(), now());
         if self.was_accepted.load(Ordering::Relaxed)
             && refused_for.is_some_and(|it| it < REFUSAL_GRACE)
+            && let CallError::Security { address, reason, .. } = error
         {
-            return CallError::Handshake {
-                address: address.to_string(),
-                reason: error.to_string(),
-            };
+            return CallError::Handshake { address, reason };
         }
         error
     }

@@ -89,6 +89,10 @@ impl LoadedTls {
         Ok(Self { files, config: Arc::new(Mutex::new(config)) })
     }
 
+    pub(crate) const fn has_certificate(&self) -> bool {
+        self.files.cert_file.is_some()
+    }
+
     /// Starts TLS, and verifies that the broker's certificate is for the host of `address`.
     pub(crate) async fn connect(
         &self,

@@ -106,11 +106,7 @@ impl Admin {
             LeaderChoice::Broker(broker) => (broker, false),
             LeaderChoice::Unclean(broker) => (broker, true),
         };
-        let refused = |error: ApiError| AdminError::Refused {
-            operation: operation.clone(),
-            code: error.code,
-            message: error.message,
-        };
+        let refused = |error: ApiError| AdminError::refused(&operation, error);
         let described = self.describe_topic(topic).await?;
         let last = described.partitions.len().saturating_sub(1);
         if !described.partitions.iter().any(|it| it.partition == partition) {
@@ -311,9 +307,7 @@ impl Admin {
                 if let Err(CallError::Refused { api, error, .. }) = answer
                     && error.code == ErrorCode::NotAuthorized
                 {
-                    let operation = api.replace('_', " ");
-                    let message = error.message.clone();
-                    return Err(AdminError::Refused { operation, code: error.code, message });
+                    return Err(AdminError::refused(&api.replace('_', " "), error.clone()));
                 }
             }
             Ok(answers)

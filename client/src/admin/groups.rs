@@ -447,7 +447,9 @@ pub(super) fn lookup_error(error: AdminError) -> CommitError {
 pub(super) fn commit_error(group: &str, error: AdminError) -> CommitError {
     let group = group.to_owned();
     match error {
-        AdminError::Refused { code, message, .. } => CommitError::Refused { group, code, message },
+        AdminError::Refused { code, message, detail, .. } => {
+            CommitError::Refused { group, code, message, detail }
+        }
         AdminError::Unreachable { waited_ms, last, .. } => {
             CommitError::Unreachable { group, waited_ms, last }
         }
@@ -461,14 +463,15 @@ fn admin_error(error: ConsumeError) -> AdminError {
         ConsumeError::Unreachable { operation, waited_ms, last } => {
             AdminError::Unreachable { operation, attempts: 1, waited_ms, last }
         }
-        ConsumeError::Refused { operation, code, message } => {
-            AdminError::Refused { operation, code, message }
+        ConsumeError::Refused { operation, code, message, detail } => {
+            AdminError::Refused { operation, code, message, detail }
         }
         ConsumeError::Config(error) => AdminError::Config(error),
         other => AdminError::Refused {
             operation: "find an offset".to_owned(),
             code: other.code().unwrap_or(ErrorCode::InvalidRequest),
             message: other.to_string(),
+            detail: other.detail(),
         },
     }
 }

@@ -13,7 +13,7 @@ use thalweg_protocol::native::{
 };
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, Retry, TopicId, TopicName};
 
-use super::{Admin, refused};
+use super::Admin;
 use crate::clock::now;
 use crate::error::{AdminError, CallError};
 use crate::metadata::CachedMetadata;
@@ -252,7 +252,9 @@ impl Admin {
         let described = self.await_brokers(&promoted).await?;
         let mut late = self.await_leaders(&described).await;
         let result = |topic: PromotedTopic| match topic.error {
-            Some(error) => Err(refused(&format!("promote topic {}", topic.name), error)),
+            Some(error) => {
+                Err(AdminError::refused(&format!("promote topic {}", topic.name), error))
+            }
             None => late.remove(&topic.name).map_or(Ok(()), Err),
         };
         Ok(promoted.into_iter().map(result).collect())

@@ -3,16 +3,16 @@
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{
-    ApiError, ConfigChange, ExportQueueRequest, ExportedPartition, GroupSettingValue,
-    GroupSettingsRequest, StartQueueRequest,
+    ConfigChange, ExportQueueRequest, ExportedPartition, GroupSettingValue, GroupSettingsRequest,
+    StartQueueRequest,
 };
 use thalweg_protocol::{ErrorCode, Offset, PartitionIndex, TopicId};
 
+use super::Admin;
 use super::group_details::GroupDetails;
 use super::groups::{ResetTo, commit_result, lookup_error};
-use super::{Admin, refused};
 use crate::consumer::{CommitError, CommitOffset, StartAt};
-use crate::error::AdminError;
+use crate::error::{AdminError, RefusalDetail};
 use crate::router::TargetBroker;
 
 /// A queue to create with [`Admin::create_queue`].
@@ -133,17 +133,19 @@ impl Admin {
 
     /// Describes a queue. Fails with [`ErrorCode::GroupKind`] for a group of another kind.
     pub async fn describe_queue(&self, group: &str) -> Result<GroupDetails, AdminError> {
-        let (code, what) = match self.ask_about(group).await {
+        let (code, what, detail) = match self.ask_about(group).await {
             Ok(details) if details.queue.is_some() => return Ok(details),
-            Ok(_) => (ErrorCode::GroupKind, "the group is no queue"),
-            Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => {
-                (ErrorCode::UnknownGroup, "there is no such queue")
-            }
+            Ok(_) => (ErrorCode::GroupKind, "the group is no queue", None),
+            Err(error) if error.code() == Some(ErrorCode::UnknownGroup) => (
+                ErrorCode::UnknownGroup,
+                "there is no such queue",
+                Some(RefusalDetail::UnknownQueue),
+            ),
             Err(error) => return Err(error),
         };
-        let error =
-            ApiError::new(code, format!("{what}; create the queue with `thalweg queue create`"));
-        Err(refused(&format!("describe queue {group}"), error))
+        let operation = format!("describe queue {group}");
+        let message = format!("{what}; create the queue with `thalweg queue create`");
+        Err(AdminError::Refused { operation, code, message, detail })
     }
 
     /// The state of a queue in each partition with a start offset, for a backup or for

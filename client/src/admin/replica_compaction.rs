@@ -49,7 +49,12 @@ impl Admin {
             // `TargetBroker::Broker` would take the answer of another broker instead.
             let Some(address) = self.router.image().address(broker).cloned() else {
                 let message = "the cluster has no such broker that runs".to_owned();
-                return Err(AdminError::Refused { operation, code: ErrorCode::NotLeader, message });
+                return Err(AdminError::Refused {
+                    operation,
+                    code: ErrorCode::NotLeader,
+                    message,
+                    detail: None,
+                });
             };
             let topics = vec![CompactTopic { topic, partitions: vec![partition] }];
             let request = CompactTopicsRequest { topics, run };

@@ -10,7 +10,7 @@ use thalweg_protocol::native::{
 };
 use thalweg_protocol::{ErrorCode, TimestampMs, TopicId};
 
-use super::{Admin, refused};
+use super::Admin;
 use crate::error::AdminError;
 use crate::router::TargetBroker;
 
@@ -169,7 +169,7 @@ impl Admin {
                         ..DeletedTopic::FINAL
                     })
                 }
-                Err(error) => Err(error),
+                Err(error) => Err(error.about_topic(name)),
             }
         })
     }
@@ -238,7 +238,7 @@ impl Admin {
                 self.router.ask_every_broker(&operation, self.any(), &check, objection).await?;
             // A shard of the groups has stayed unavailable.
             if let Some(error) = answers.into_iter().find_map(|answer| answer.error) {
-                return Err(refused(&operation, error));
+                return Err(AdminError::refused(&operation, error));
             }
             self.router
                 .ask_cluster(&operation, TargetBroker::Controller, &request, |answer, _| {

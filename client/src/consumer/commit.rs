@@ -5,7 +5,7 @@ use std::fmt;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicName};
 
 use super::consumed::ConsumedRecord;
-use crate::error::{AdminError, CallError, ConfigError};
+use crate::error::{AdminError, CallError, ConfigError, RefusalDetail};
 use crate::record::Partition;
 
 /// An offset to commit: the offset of the next record to read.
@@ -135,6 +135,8 @@ pub enum CommitError {
         code: ErrorCode,
         /// The broker's message.
         message: String,
+        /// The fact that the code does not tell, if there is one.
+        detail: Option<RefusalDetail>,
     },
     /// No coordinator responded before the deadline. The offsets may have been committed or not.
     #[error("group {group}: not committed within {waited_ms} ms; last: {last}")]
@@ -161,6 +163,16 @@ fn first(failed: &[FailedCommit]) -> &FailedCommit {
 }
 
 impl CommitError {
+    /// The fact that the error code does not tell, if there is one.
+    pub fn detail(&self) -> Option<RefusalDetail> {
+        match self {
+            Self::Refused { detail, .. } => detail.clone(),
+            Self::Unreachable { last, .. } => last.detail(),
+            Self::Lookup(error) => error.detail(),
+            _ => None,
+        }
+    }
+
     /// The broker's error code, if a broker refused the commit.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {

@@ -327,8 +327,8 @@ pub(crate) fn consume_error(error: AdminError) -> ConsumeError {
         AdminError::Unreachable { operation, waited_ms, last, .. } => {
             ConsumeError::Unreachable { operation, waited_ms, last }
         }
-        AdminError::Refused { operation, code, message } => {
-            ConsumeError::Refused { operation, code, message }
+        AdminError::Refused { operation, code, message, detail } => {
+            ConsumeError::Refused { operation, code, message, detail }
         }
         AdminError::Config(error) => ConsumeError::Config(error),
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::ApiError;
 
-use super::{CallError, ConfigError};
+use super::{CallError, ConfigError, RefusalDetail};
 
 /// An error of an [`Admin`](crate::Admin) operation.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -32,6 +32,8 @@ pub enum AdminError {
         code: ErrorCode,
         /// The broker's message.
         message: String,
+        /// The fact that the code does not tell, if there is one.
+        detail: Option<RefusalDetail>,
     },
     /// The arguments are invalid.
     #[error(transparent)]
@@ -39,14 +41,37 @@ pub enum AdminError {
 }
 
 impl AdminError {
+    /// The fact that the error code does not tell, if there is one.
+    pub fn detail(&self) -> Option<RefusalDetail> {
+        match self {
+            Self::Refused { detail, .. } => detail.clone(),
+            Self::Unreachable { last, .. } => last.detail(),
+            Self::Config(_) => None,
+        }
+    }
+
     /// The error of an operation that ends with the failed call `last`.
     pub(crate) fn after(operation: &str, attempts: u32, waited: Duration, last: CallError) -> Self {
         let operation = operation.to_owned();
         if let Some(ApiError { code, message }) = last.final_refusal() {
-            return Self::Refused { operation, code, message };
+            return Self::Refused { operation, code, message, detail: last.detail() };
         }
         let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
         Self::Unreachable { operation, attempts, waited_ms, last }
+    }
+
+    /// A refusal without a detail.
+    pub(crate) fn refused(operation: &str, error: ApiError) -> Self {
+        let ApiError { code, message } = error;
+        Self::Refused { operation: operation.to_owned(), code, message, detail: None }
+    }
+
+    /// Names the topic in a refusal with the code `UnknownTopic`.
+    pub(crate) fn about_topic(mut self, topic: &str) -> Self {
+        if let Self::Refused { code: ErrorCode::UnknownTopic, detail, .. } = &mut self {
+            *detail = Some(RefusalDetail::UnknownTopic(topic.to_owned()));
+        }
+        self
     }
 
     /// The broker's error code, if a broker refused the operation.

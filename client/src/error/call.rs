@@ -3,7 +3,7 @@
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{BrokerId, ErrorCode, Retry};
 
-use super::SecurityProblem;
+use super::{RefusalDetail, SecurityProblem};
 use crate::attendance::VoterAttendance;
 
 /// The reason why a single request to a broker failed.
@@ -231,6 +231,12 @@ impl CallError {
             Self::Security { problem, .. } => Some(*problem),
             _ => None,
         }
+    }
+
+    /// The fact that the error code does not tell, if there is one.
+    pub fn detail(&self) -> Option<RefusalDetail> {
+        let Self::Security { problem, reason, .. } = self else { return None };
+        Some(RefusalDetail::Security { problem: *problem, reason: reason.clone() })
     }
 
     /// The error as a refusal, if a broker has refused the request or this client for good.

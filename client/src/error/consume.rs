@@ -2,7 +2,7 @@
 
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex};
 
-use super::{CallError, ConfigError};
+use super::{CallError, ConfigError, RefusalDetail};
 
 /// The reason why a consumer cannot continue.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -120,6 +120,8 @@ pub enum ConsumeError {
         code: ErrorCode,
         /// The broker's message.
         message: String,
+        /// The fact that the code does not tell, if there is one.
+        detail: Option<RefusalDetail>,
     },
     /// No broker responded successfully for a long time. The consumer retries when it is polled
     /// again.
@@ -135,6 +137,16 @@ pub enum ConsumeError {
 }
 
 impl ConsumeError {
+    /// The fact that the error code does not tell, if there is one.
+    pub fn detail(&self) -> Option<RefusalDetail> {
+        match self {
+            Self::Refused { detail, .. } => detail.clone(),
+            Self::UnknownTopic { topic } => Some(RefusalDetail::UnknownTopic(topic.clone())),
+            Self::Unreachable { last, .. } => last.detail(),
+            _ => None,
+        }
+    }
+
     /// The broker's error code, if a broker refused the request.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {

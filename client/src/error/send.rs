@@ -2,7 +2,7 @@
 
 use thalweg_protocol::{ErrorCode, PartitionIndex};
 
-use super::{CallError, ConfigError};
+use super::{CallError, ConfigError, RefusalDetail};
 
 /// The reason why a record was not accepted or not delivered.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -107,6 +107,8 @@ pub enum SendError {
         code: ErrorCode,
         /// The broker's message.
         message: String,
+        /// The fact that the code does not tell, if there is one.
+        detail: Option<RefusalDetail>,
     },
     /// The record was not sent, because its transaction cannot commit any more.
     #[error(
@@ -156,6 +158,16 @@ fn why_not(waited_ms: u64, last: &CallError) -> String {
 }
 
 impl SendError {
+    /// The fact that the error code does not tell, if there is one.
+    pub fn detail(&self) -> Option<RefusalDetail> {
+        match self {
+            Self::Refused { detail, .. } => detail.clone(),
+            Self::UnknownTopic { topic } => Some(RefusalDetail::UnknownTopic(topic.clone())),
+            Self::NoMetadata { last, .. } | Self::NoProducerId { last, .. } => last.detail(),
+            _ => None,
+        }
+    }
+
     /// The broker's error code, if a broker refused the record.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {

@@ -157,6 +157,7 @@ impl Queue {
                 return Err(AdminError::Refused {
                     operation: format!("receive from queue {}", self.group),
                     code: ErrorCode::NotAuthorized,
+                    detail: None,
                     message:
                         "this user has no right on any topic of the queue; an admin allows it with \
                          `thalweg user grant NAME --read TOPIC`"
@@ -308,11 +309,7 @@ impl Queue {
             Ok(response) => response,
             Err(error) => return vec![Err(error); count],
         };
-        let refused = |ApiError { code, message }| AdminError::Refused {
-            operation: operation.clone(),
-            code,
-            message,
-        };
+        let refused = |error| AdminError::refused(&operation, error);
         let lock = Duration::from_millis(response.lock_ms.into());
         response
             .acknowledged

@@ -152,7 +152,8 @@ impl<'a> Attempts<'a> {
         }
         if image.missing.contains(topic) {
             let message = format!("topic {topic} does not exist");
-            return Err(self.refusal(ApiError::new(ErrorCode::UnknownTopic, message)));
+            let error = self.refusal(ApiError::new(ErrorCode::UnknownTopic, message));
+            return Err(error.about_topic(topic.as_str()));
         }
         match image.topics.get(topic) {
             Some(known) if known.leadership(partition).is_none() => {
@@ -185,11 +186,7 @@ impl<'a> Attempts<'a> {
     }
 
     fn refusal(&self, error: ApiError) -> AdminError {
-        AdminError::Refused {
-            operation: self.operation.to_owned(),
-            code: error.code,
-            message: error.message,
-        }
+        AdminError::refused(self.operation, error)
     }
 
     fn give_up(&self, last: CallError) -> AdminError {

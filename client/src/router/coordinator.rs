@@ -11,7 +11,7 @@ use super::attempts::{Attempts, Judge, UNKNOWN_TOPIC_GRACE, untyped_judge};
 use super::{BrokerCall, BrokerRole, CoordinatorKey, Router, TargetBroker, only};
 use crate::clock::now;
 use crate::connection::{AnyRequest, Untyped};
-use crate::error::{AdminError, CallError};
+use crate::error::{AdminError, CallError, RefusalDetail};
 use crate::metadata::address;
 
 /// The state that a caller keeps between its operations at one coordinator.
@@ -186,6 +186,7 @@ impl Router {
                     operation: operation.to_owned(),
                     code: ErrorCode::UnknownTopic,
                     message: format!("topic {name} does not exist"),
+                    detail: Some(RefusalDetail::UnknownTopic(name.to_string())),
                 }),
                 Err(last) => Err(AdminError::after(operation, 1, now() - started_at, last)),
             }

@@ -176,11 +176,13 @@ impl SearchBuilder {
                     operation,
                     code: ErrorCode::InvalidRequest,
                     message,
+                    detail: None,
                 });
             }
             let positions = self.positions(count).map_err(|partition| AdminError::Refused {
                 operation,
                 code: ErrorCode::UnknownPartition,
+                detail: None,
                 message: format!(
                     "topic {topic} has {count} partitions, there is no partition {partition}"
                 ),

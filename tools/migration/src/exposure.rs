@@ -2,7 +2,6 @@
 //! them.
 
 use thalweg_client::{Admin, CallError, ErrorCode};
-use thalweg_operations::released_wording::denies_anonymous_user;
 use thalweg_operations::{Failure, FailureKind};
 use thalweg_verdicts::table::{copy, rescue, way_back};
 use thalweg_verdicts::{Finding, Subject, Verdict};
@@ -54,9 +53,13 @@ async fn is_open(admin: &Admin) -> Result<bool, Failure> {
     for broker in admin.security_status().await? {
         match broker.status {
             Ok(status) => answers.push(status.access_mode != "enforce"),
-            // The mode `report` denies this request, too, but lets a client in without a login.
+            // A description of the cluster needs the same right. If only this request is denied,
+            // the broker has the mode `report`, or serves clients without a login.
             Err(CallError::Refused { error, .. }) if error.code == ErrorCode::NotAuthorized => {
-                answers.push(denies_anonymous_user(&error.message));
+                answers.push(match admin.describe_cluster().await {
+                    Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => false,
+                    described => described.map(|_| true)?,
+                });
             }
             Err(error) => silence = error.to_string(),
         }

@@ -2,17 +2,20 @@
 //! the one that the cluster names does not.
 //!
 //! Errors carry an address only as text, and not its source, so the connections of the whole
-//! process are watched here.
+//! process are watched here. That also shows whether a missing login may be the cause of a denial.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use thalweg_client::{Addresses, ClientBuilder, ConnectionEvent};
 
-use crate::released_wording::mentions;
+use crate::values::mentions;
 
 /// The addresses that the cluster has named, each with whether a connection to it was ever opened.
 static REACHED: Mutex<BTreeMap<String, bool>> = Mutex::new(BTreeMap::new());
+
+static HAS_ANONYMOUS_CONNECTION: AtomicBool = AtomicBool::new(false);
 
 /// A client that begins at the user's addresses, and whose connections to all others are watched.
 pub fn watch(builder: ClientBuilder, bootstrap: &str) -> ClientBuilder {
@@ -21,6 +24,10 @@ pub fn watch(builder: ClientBuilder, bootstrap: &str) -> ClientBuilder {
         let (address, is_open) = match event {
             ConnectionEvent::Opened { address } => (address, true),
             ConnectionEvent::Failed { address, .. } => (address, false),
+            ConnectionEvent::Anonymous { .. } => {
+                HAS_ANONYMOUS_CONNECTION.store(true, Ordering::Relaxed);
+                return;
+            }
             _ => return,
         };
         if !given.contains(&address) {
@@ -28,6 +35,11 @@ pub fn watch(builder: ClientBuilder, bootstrap: &str) -> ClientBuilder {
             *reached.entry(address).or_default() |= is_open;
         }
     })
+}
+
+/// Whether a watched client has connected without a login, although the broker offers one.
+pub(crate) fn has_anonymous_connection() -> bool {
+    HAS_ANONYMOUS_CONNECTION.load(Ordering::Relaxed)
 }
 
 /// The address that an error of the client library names, if the cluster has advertised it, and it

@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use thalweg_client::{
     AdminError, CallError, CommitError, ConfigError, ConsumeError, ErrorCode, FlushError,
-    SendError, TransactionError,
+    RefusalDetail, SendError, TransactionError,
 };
 use thalweg_tls::FileError;
 
 use crate::failure_kind::FailureKind;
 use crate::remedy::UNREACHABLE;
 use crate::wording::Wording;
-use crate::{advertised, released_wording, remedy, values};
+use crate::{advertised, remedy, values};
 
 /// Why an operation or a command has failed.
 #[derive(Clone, Debug)]
@@ -73,23 +73,42 @@ impl Failure {
         Self::Failed(kind, FailureDetails::new(cause.into()))
     }
 
-    /// A failure whose cause quotes a broker or the client library. Takes the subject and the
-    /// remedy from that text, because their errors have no fields for them.
+    /// A failure whose cause quotes a broker or the client library.
     pub fn quoting(kind: FailureKind, text: &str) -> Self {
         // Such a text has one line, unless a name in it has a line break.
         let text = &*values::printable(text);
-        if let Some((problem, cause)) = released_wording::security_problem(text) {
-            return Self::new(kind, cause).with_hint(remedy::of_security(problem));
-        }
-        let subject = if kind == FailureKind::Refused(ErrorCode::UnknownTopic) {
-            let name = released_wording::unknown_topic(text);
-            name.map(|name| FailureSubject::UnknownTopic(name.to_owned()))
-        } else if released_wording::denies_anonymous_user(text) {
+        let is_denied = kind == FailureKind::Refused(ErrorCode::NotAuthorized);
+        let subject = if is_denied && advertised::has_anonymous_connection() {
             Some(FailureSubject::AnonymousUser)
         } else {
             advertised::unreached_address(text).map(FailureSubject::UnreachedAddress)
         };
         Self::new(kind, text).change(|details| details.subject = subject)
+    }
+
+    /// Takes the subject or the remedy from the detail of the client library's error.
+    #[must_use]
+    pub fn with_detail(self, detail: Option<RefusalDetail>) -> Self {
+        match detail {
+            // The library's own message has a remedy that names the methods of its builder.
+            Some(RefusalDetail::Security { problem, reason, .. }) => {
+                Self::new(self.kind(), &*values::printable(&reason))
+                    .with_hint(remedy::of_security(problem))
+            }
+            Some(RefusalDetail::UnknownTopic(name)) => {
+                self.about(FailureSubject::UnknownTopic(name))
+            }
+            Some(RefusalDetail::UnknownQueue) => {
+                self.without_hints().with_hint("`thalweg queue list` shows what there is")
+            }
+            Some(RefusalDetail::Record { key_lacks_schema_id: true, .. }) => {
+                self.with_hint("`--key-schema` encodes JSON with a registered schema")
+            }
+            Some(RefusalDetail::Record { value_lacks_schema_id: true, .. }) => {
+                self.with_hint("`--value-schema` encodes JSON with a registered schema")
+            }
+            _ => self,
+        }
     }
 
     /// A failure without a known cause, which the HTTP API reports as an error of the server.
@@ -225,13 +244,7 @@ impl Failure {
     }
 
     fn with_code(text: &str, code: Option<ErrorCode>) -> Self {
-        let advice = match code {
-            Some(ErrorCode::UnknownGroup) if released_wording::is_about_queue(text) => {
-                Some("`thalweg queue list` shows what there is")
-            }
-            _ => code.and_then(hint),
-        };
-        Self::quoting(FailureKind::of_code(code), text).with_hints(advice)
+        Self::quoting(FailureKind::of_code(code), text).with_hints(code.and_then(hint))
     }
 }
 
@@ -303,6 +316,7 @@ fn hint_after_timeout(last: &CallError) -> Wording {
 pub fn reason(error: &CallError) -> String {
     match error {
         CallError::Refused { error, .. } if !error.message.is_empty() => error.message.clone(),
+        CallError::Security { reason, .. } => reason.clone(),
         CallError::TimedOut { address, .. } => format!("no answer from {address}"),
         error => error.to_string(),
     }
@@ -311,7 +325,8 @@ pub fn reason(error: &CallError) -> String {
 /// Formats an error that a broker returned. Prefixes the operation unless the broker's message
 /// names the subject, which is the last word of `operation`.
 fn refusal(operation: &str, message: &str, code: ErrorCode) -> Failure {
-    let names_subject = released_wording::names_subject_of(message, operation);
+    let names_subject =
+        operation.rsplit(' ').next().is_some_and(|it| values::mentions(message, it));
     let is_about_user = matches!(
         code,
         ErrorCode::AuthenticationFailed | ErrorCode::UnknownUser | ErrorCode::UserExists
@@ -326,14 +341,7 @@ fn refusal(operation: &str, message: &str, code: ErrorCode) -> Failure {
 
 /// The failure of a record that was not delivered, without the general hint for its error code.
 pub fn undelivered(error: &SendError) -> Failure {
-    let part = match error {
-        SendError::Refused { code: ErrorCode::InvalidRecord, message, .. } => {
-            released_wording::part_without_schema_id(message)
-        }
-        _ => None,
-    };
-    let hint = part.map(|part| format!("`--{part}-schema` encodes JSON with a registered schema"));
-    Failure::quoting(kind_of_send(error), &why_undelivered(error)).with_hints(hint)
+    Failure::quoting(kind_of_send(error), &why_undelivered(error)).with_detail(error.detail())
 }
 
 fn why_undelivered(error: &SendError) -> String {
@@ -370,7 +378,7 @@ pub fn trying_on(error: ConsumeError) -> String {
 fn unreachable(last: &CallError, waited_ms: u64) -> Failure {
     let tried = values::span(Duration::from_millis(waited_ms));
     let text = format!("{} (tried for {tried})", reason(last));
-    let failure = Failure::quoting(FailureKind::of_call(last), &text);
+    let failure = Failure::quoting(FailureKind::of_call(last), &text).with_detail(last.detail());
     let has_remedy = failure.details().is_some_and(|details| !details.hints.is_empty());
     if has_remedy { failure } else { failure.with_hint(hint_after_timeout(last)) }
 }
@@ -402,8 +410,10 @@ impl From<AdminError> for Failure {
         match &error {
             AdminError::Config(error) => Self::usage(error.to_string()),
             AdminError::Unreachable { last, waited_ms, .. } => unreachable(last, *waited_ms),
-            AdminError::Refused { operation, code, message } => refusal(operation, message, *code),
-            _ => Self::with_code(&error.to_string(), error.code()),
+            AdminError::Refused { operation, code, message, .. } => {
+                refusal(operation, message, *code).with_detail(error.detail())
+            }
+            _ => Self::with_code(&error.to_string(), error.code()).with_detail(error.detail()),
         }
     }
 }
@@ -413,7 +423,7 @@ impl From<CommitError> for Failure {
         match &error {
             CommitError::Config(error) => Self::usage(error.to_string()),
             CommitError::Unreachable { last, waited_ms, .. } => unreachable(last, *waited_ms),
-            _ => Self::with_code(&error.to_string(), error.code()),
+            _ => Self::with_code(&error.to_string(), error.code()).with_detail(error.detail()),
         }
     }
 }
@@ -457,6 +467,7 @@ impl From<TransactionError> for Failure {
 impl From<FlushError> for Failure {
     fn from(error: FlushError) -> Self {
         Self::quoting(kind_of_send(&error.first), &error.to_string())
+            .with_detail(error.first.detail())
             .with_hints(hint_for_send(&error.first))
     }
 }
@@ -472,14 +483,14 @@ impl From<ConsumeError> for Failure {
         match &error {
             ConsumeError::Config(error) => Self::usage(error.to_string()),
             ConsumeError::Unreachable { last, waited_ms, .. } => unreachable(last, *waited_ms),
-            ConsumeError::Refused { operation, code, message } => {
-                refusal(operation, message, *code)
+            ConsumeError::Refused { operation, code, message, .. } => {
+                refusal(operation, message, *code).with_detail(error.detail())
             }
             ConsumeError::OffsetOutOfRange { .. } => {
                 Self::new(FailureKind::Refused(ErrorCode::OffsetOutOfRange), error.to_string())
                     .with_hint(FROM_BEGINNING)
             }
-            _ => Self::with_code(&error.to_string(), error.code()),
+            _ => Self::with_code(&error.to_string(), error.code()).with_detail(error.detail()),
         }
     }
 }
@@ -487,7 +498,6 @@ impl From<ConsumeError> for Failure {
 #[cfg(test)]
 mod tests {
     use thalweg_client::SecurityProblem;
-    use thalweg_client::access::ANONYMOUS;
 
     use super::*;
 
@@ -496,11 +506,11 @@ mod tests {
         for &problem in SecurityProblem::ALL {
             let address = "a:1".to_owned();
             let reason = "the cause".to_owned();
-            let error = CallError::Security { address, problem, reason };
-            let text = format!("send: {error} ({})", ErrorCode::AuthenticationFailed);
-            let message = Failure::quoting(FailureKind::Other, &text).into_wording();
+            let last = CallError::Security { address, problem, reason };
+            let error = SendError::NoProducerId { waited_ms: 0, last };
+            let message = Failure::from(error).into_wording();
             for form in [message.to_string(), message.for_http()] {
-                assert!(form.starts_with("send: the cause\n  hint: "), "{form}");
+                assert!(form.starts_with("the cause\n  hint: "), "{form}");
                 assert!(!form.contains("::"), "{form}");
             }
         }
@@ -526,16 +536,6 @@ mod tests {
         let elected = text("elect a leader of topic a", "broker 9 has no replica");
         assert_eq!(elected, "elect a leader of topic a: broker 9 has no replica");
         assert!(text("list topics", "").starts_with("list topics: "));
-    }
-
-    #[test]
-    fn refusal_without_a_login_says_what_bypasses_contexts() {
-        let hinted = |user| {
-            let message = format!("{user} lacks the right read on topic a");
-            Failure::quoting(FailureKind::Other, &message).into_advised_text()
-        };
-        assert!(hinted(ANONYMOUS).contains("THALWEG_BROKER"));
-        assert!(!hinted("billing").contains("hint"));
     }
 
     #[test]

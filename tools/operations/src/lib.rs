@@ -28,7 +28,6 @@ pub mod publish;
 pub mod queues;
 mod rate;
 pub mod read;
-pub mod released_wording;
 mod remedy;
 pub mod remote;
 mod results;

@@ -181,6 +181,15 @@ pub fn broker_numbers(brokers: &[BrokerId]) -> Vec<i32> {
     brokers.iter().map(|broker| broker.get()).collect()
 }
 
+/// Whether the text has `name` as a whole word, such as a topic or an address.
+pub fn mentions(text: &str, name: &str) -> bool {
+    let is_part_of_name = |it: char| it.is_alphanumeric() || matches!(it, '.' | '_' | '-');
+    text.match_indices(name).any(|(start, _)| {
+        let after = &text[start + name.len()..];
+        !text[..start].ends_with(is_part_of_name) && !after.starts_with(is_part_of_name)
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -256,5 +265,12 @@ mod tests {
         assert_eq!(pair("a=b=c"), Ok(("a".to_owned(), "b=c".to_owned())));
         assert_eq!(pair("a="), Ok(("a".to_owned(), String::new())));
         assert!(pair("a").is_err() && pair("=b").is_err());
+    }
+
+    #[test]
+    fn only_a_whole_name_is_mentioned() {
+        assert!(mentions("there is no topic \"orders\"", "orders"));
+        assert!(!mentions("there is no topic \"orders\"", "order"));
+        assert!(!mentions("nobody listens on 10.0.0.1:9092", "0.0.1:9092"));
     }
 }

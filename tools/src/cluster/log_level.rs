@@ -115,6 +115,7 @@ fn failure(error: AdminError) -> Failure {
     match &error {
         AdminError::Unreachable { operation, last, .. } => {
             Failure::quoting(FailureKind::of_call(last), &format!("{operation}: {last}"))
+                .with_detail(last.detail())
         }
         _ => error.into(),
     }

@@ -41,9 +41,10 @@ impl Sink for Transaction<'_> {
     }
 
     async fn send(&mut self, record: Record<'_>) -> Result<Receipt, Failure> {
-        self.send_with_receipt(record)
-            .await
-            .map_err(|error| Failure::quoting(FailureKind::Other, &error.to_string()))
+        self.send_with_receipt(record).await.map_err(|error| {
+            Failure::quoting(FailureKind::of_code(error.code()), &error.to_string())
+                .with_detail(error.detail())
+        })
     }
 
     async fn flush(&mut self) {

@@ -141,7 +141,8 @@ impl SecurityStatusArgs {
         let statuses: Vec<&SecurityStatus> = brokers.iter().flat_map(|it| &it.status).collect();
         let first_error = brokers.iter().find_map(|it| it.status.as_ref().err());
         if let Some(error) = first_error.filter(|_| statuses.is_empty()) {
-            return Err(Failure::quoting(FailureKind::of_call(error), &failure::reason(error)));
+            return Err(Failure::quoting(FailureKind::of_call(error), &failure::reason(error))
+                .with_detail(error.detail()));
         }
         let mut advice = advice(&statuses, first_error.is_none(), wall_clock());
         // A check would wait for the silent broker again, of which the advice warns already.

@@ -17,7 +17,7 @@ use super::response_observer::RequestedPartition;
 use super::stalls::{owes_records, records_withheld};
 use super::{Fetcher, InflightFetch};
 use crate::clock::{millis, now};
-use crate::error::{CallError, ConsumeError};
+use crate::error::{CallError, ConsumeError, RefusalDetail};
 
 /// How long to retry `OffsetOutOfRange` above the high watermark if the offset was reached by
 /// reading.
@@ -251,7 +251,7 @@ impl Fetcher {
                 Next::Nothing
             }
             code if code.retry() == Retry::Never => {
-                let failure = refusal(state, error);
+                let failure = refusal(state, error, None);
                 buffer.fail(slot, failure, true);
                 Next::Nothing
             }
@@ -379,10 +379,14 @@ fn end_fetch_if_current<'a>(
 
 fn final_failure(state: &PartitionState, error: &CallError) -> ConsumeError {
     let code = error.code().unwrap_or(ErrorCode::UnsupportedVersion);
-    refusal(state, &ApiError::new(code, error.to_string()))
+    refusal(state, &ApiError::new(code, error.to_string()), error.detail())
 }
 
-fn refusal(state: &PartitionState, error: &ApiError) -> ConsumeError {
+fn refusal(
+    state: &PartitionState,
+    error: &ApiError,
+    detail: Option<RefusalDetail>,
+) -> ConsumeError {
     let partition = state.partition;
     let topic = &state.topic;
     let offset = state.fetch_offset;
@@ -390,6 +394,7 @@ fn refusal(state: &PartitionState, error: &ApiError) -> ConsumeError {
         operation: format!("read partition {partition} of topic {topic} from offset {offset}"),
         code: error.code,
         message: error.message.clone(),
+        detail,
     }
 }
 

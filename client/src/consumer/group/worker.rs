@@ -341,7 +341,9 @@ impl GroupTask {
 
     /// Reports that the coordinator refused the member for good, and ends the stream.
     fn fail(&mut self, error: &thalweg_protocol::native::ApiError) {
+        let last = self.status.lock().unwrap_or_else(PoisonError::into_inner).last_error.clone();
         let error = ConsumeError::Refused {
+            detail: last.filter(|last| last.code() == Some(error.code)).and_then(|it| it.detail()),
             operation: format!("read in group {}", self.group),
             code: error.code,
             message: error.message.clone(),

@@ -48,7 +48,12 @@ impl Consumer {
         match self.group.as_ref().and_then(GroupHandle::last_error) {
             // The coordinator answered all the time: another process uses the instance name.
             Some(CallError::Refused { error, .. }) if error.code == ErrorCode::InstanceInUse => {
-                ConsumeError::Refused { operation, code: error.code, message: error.message }
+                ConsumeError::Refused {
+                    operation,
+                    code: error.code,
+                    message: error.message,
+                    detail: None,
+                }
             }
             last_error => ConsumeError::Unreachable {
                 operation,

@@ -166,7 +166,7 @@ impl Sender {
         if let Some(error) = failure {
             self.broker_failed(address, &error);
             if let Some(refusal) = error.final_refusal() {
-                self.fail_ready(address, &refusal);
+                self.fail_ready(address, &refusal, error.detail().as_ref());
             }
         }
     }

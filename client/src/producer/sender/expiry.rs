@@ -16,7 +16,7 @@ use super::super::buffer::{OpenBatch, PartitionBuffer};
 use super::responses::BatchResult;
 use super::{IDLE, Sender};
 use crate::clock::{Instant, millis, now};
-use crate::error::SendError;
+use crate::error::{RefusalDetail, SendError};
 
 const NO_LEADER: &str = "the partition has no leader, and `thalweg cluster check` says why";
 
@@ -74,7 +74,12 @@ impl Sender {
     }
 
     /// Fails the batches that wait for a leader at which TLS or the login has failed for good.
-    pub(super) fn fail_ready(&mut self, address: &Arc<str>, refusal: &ApiError) {
+    pub(super) fn fail_ready(
+        &mut self,
+        address: &Arc<str>,
+        refusal: &ApiError,
+        detail: Option<&RefusalDetail>,
+    ) {
         // The last turn may have been before a change of leaders.
         self.assign_to_leaders(now());
         let ready = self.brokers.get_mut(address).map(|broker| std::mem::take(&mut broker.ready));
@@ -88,14 +93,14 @@ impl Sender {
                 }
                 queue.inflight.expire(|_| true, |_| {}, &mut effects);
             }
-            self.execute(index, effects, &BatchResult::Error(refusal.clone()));
+            self.execute(index, effects, &BatchResult::Error(refusal.clone(), detail.cloned()));
             while let Some(batch) = self.pop_requeued(index, |_| true) {
-                let error = self.refused(index, batch.records, refusal);
+                let error = self.refused(index, batch.records, refusal, detail.cloned());
                 self.fail(index, &batch, error);
             }
             while let Some(batch) = self.pop_gathered(index, |_| true) {
                 let records = batch.builder.record_count().unsigned_abs();
-                let error = self.refused(index, records, refusal);
+                let error = self.refused(index, records, refusal, detail.cloned());
                 self.fail_gathered(index, &batch, error);
             }
             self.mark(index);

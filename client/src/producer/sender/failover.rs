@@ -82,7 +82,7 @@ impl Sender {
         let message =
             format!("{address} did not respond for {silent_ms} ms and is not the leader any more");
         tracing::debug!(%address, silent_ms, batches = abandoned.len(), "batches moved from an unresponsive leader");
-        let result = BatchResult::Error(ApiError::new(ErrorCode::OutcomeUnknown, message));
+        let result = BatchResult::Error(ApiError::new(ErrorCode::OutcomeUnknown, message), None);
         for (queue, batch_id) in abandoned {
             self.apply_verdict(
                 queue,

@@ -15,12 +15,12 @@ use super::super::sequence::{BatchEffect, BatchId, ResponseForBatch};
 use super::broker::InflightRequest;
 use super::{PartitionQueue, Sender};
 use crate::clock::now;
-use crate::error::{CallError, SendError};
+use crate::error::{CallError, RefusalDetail, SendError};
 
 /// The details of a response for one batch, in addition to the verdict.
 pub(super) enum BatchResult {
     Stored(StoredAt),
-    Error(ApiError),
+    Error(ApiError, Option<RefusalDetail>),
 }
 
 impl Sender {
@@ -77,7 +77,8 @@ impl Sender {
                 }
                 _ => {
                     let message = "the response does not match the request".to_owned();
-                    let result = BatchResult::Error(ApiError::new(ErrorCode::Internal, message));
+                    let result =
+                        BatchResult::Error(ApiError::new(ErrorCode::Internal, message), None);
                     self.apply_verdict(
                         queue,
                         batch_id,
@@ -119,7 +120,8 @@ impl Sender {
         if let (Some(queue), true) = (self.queues.get_mut(&queue), is_pausing) {
             queue.pause(error.code);
         }
-        self.apply_verdict(queue, batch_id, verdict, &BatchResult::Error(error));
+        let detail = one.refused_record.map(RefusalDetail::of_record);
+        self.apply_verdict(queue, batch_id, verdict, &BatchResult::Error(error, detail));
     }
 
     /// Handles a request that failed as a whole, possibly with an unknown outcome.
@@ -141,7 +143,7 @@ impl Sender {
             }
             _ => ErrorCode::OutcomeUnknown,
         };
-        let result = BatchResult::Error(ApiError::new(code, error.to_string()));
+        let result = BatchResult::Error(ApiError::new(code, error.to_string()), error.detail());
         for batch in sent.batches.iter().filter(|batch| !batch.is_abandoned) {
             self.apply_verdict(batch.queue, batch.batch_id, verdict, &result);
         }
@@ -163,7 +165,7 @@ impl Sender {
                 queue.is_acknowledged |= at.base_offset != Offset::NONE;
                 queue.backoff.reset();
             }
-            BatchResult::Error(error)
+            BatchResult::Error(error, _)
                 if error.code == ErrorCode::BatchTooLarge
                     && !self.options.is_transactional()
                     && queue.lower_limit(batch_id) =>
@@ -174,7 +176,7 @@ impl Sender {
                     "batch will be split"
                 );
             }
-            BatchResult::Error(error) => {
+            BatchResult::Error(error, _) => {
                 if error.code == ErrorCode::StorageFull
                     && let Some(timeout) = self.options.storage_full_timeout
                     && let Some(batch) = queue.inflight.get_mut(batch_id)
@@ -209,7 +211,7 @@ impl Sender {
                 BatchEffect::Stored(batch) => {
                     let at = match result {
                         BatchResult::Stored(at) => *at,
-                        BatchResult::Error(_) => StoredAt::UNKNOWN,
+                        BatchResult::Error(..) => StoredAt::UNKNOWN,
                     };
                     self.delivered(index, &batch, at);
                 }
@@ -289,7 +291,7 @@ impl Sender {
         result: &BatchResult,
         maybe_stored: bool,
     ) -> SendError {
-        let BatchResult::Error(error) = result else {
+        let BatchResult::Error(error, detail) = result else {
             return self.deadline_passed(index, batch, maybe_stored);
         };
         if batch.started_at + self.options.delivery_timeout <= now() {
@@ -302,15 +304,21 @@ impl Sender {
             );
             return self.outcome_unknown(index, reason);
         }
-        self.refused(index, batch.records, error)
+        self.refused(index, batch.records, error, detail.clone())
     }
 
     /// The error of records that are certainly not stored.
-    pub(super) fn refused(&self, index: usize, records: u32, error: &ApiError) -> SendError {
+    pub(super) fn refused(
+        &self,
+        index: usize,
+        records: u32,
+        error: &ApiError,
+        detail: Option<RefusalDetail>,
+    ) -> SendError {
         let (topic, partition) = self.topic_partition(index);
         let code = error.code;
         let message = error.message.clone();
-        SendError::Refused { topic, partition, records, code, message }
+        SendError::Refused { topic, partition, records, code, message, detail }
     }
 
     fn sequence_error(
@@ -320,7 +328,7 @@ impl Sender {
         result: &BatchResult,
         maybe_stored: bool,
     ) -> SendError {
-        let (BatchResult::Error(error), false) = (result, maybe_stored) else {
+        let (BatchResult::Error(error, _), false) = (result, maybe_stored) else {
             let reason = "its sequence contradicts the broker's state of this producer, and an \
                 earlier attempt had no response";
             return self.outcome_unknown(index, reason.to_owned());
@@ -331,6 +339,7 @@ impl Sender {
             partition,
             records: batch.records,
             code: error.code,
+            detail: None,
             message: format!(
                 "{}; the broker lacks records of this producer that it had acknowledged, or never had them",
                 error.message

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::MemberEpoch;
-use thalweg_protocol::native::{Acknowledged, ApiError};
+use thalweg_protocol::native::Acknowledged;
 
 use super::job::PendingDecision;
 use super::links::Request;
@@ -87,10 +87,8 @@ fn confirm(
             unconfirmed.push(decision);
             continue;
         }
-        let refused = |ApiError { code, message }| {
-            let operation = format!("acknowledge a job of queue {group}");
-            Err(AdminError::Refused { operation, code, message })
-        };
+        let refused =
+            |error| Err(AdminError::refused(&format!("acknowledge a job of queue {group}"), error));
         drop(decision.result.send(error.map_or(Ok(()), refused)));
     }
     unconfirmed

@@ -193,8 +193,12 @@ mod tests {
 
     #[test]
     fn only_a_lost_lock_ends_a_job_early() {
-        let refused =
-            |code| AdminError::Refused { operation: String::new(), code, message: String::new() };
+        let refused = |code| AdminError::Refused {
+            operation: String::new(),
+            code,
+            message: String::new(),
+            detail: None,
+        };
         for (error, is_lost, is_repeated) in [
             (refused(ErrorCode::LockLost), true, false),
             (refused(ErrorCode::InvalidRequest), false, false),

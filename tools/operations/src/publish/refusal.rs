@@ -1,13 +1,11 @@
 //! Finds the record because of which a broker has refused a whole batch.
 
-use thalweg_client::{Receipt, SendError};
-
-use crate::released_wording::refused_record;
+use thalweg_client::{Receipt, RefusalDetail, SendError};
 
 /// The index in its batch of the record that a refusal names.
 pub fn invalid_index(error: &SendError) -> Option<u32> {
-    let SendError::Refused { message, .. } = error else { return None };
-    refused_record(message)
+    let RefusalDetail::Record { index, .. } = error.detail()? else { return None };
+    Some(index)
 }
 
 /// The refusal of a batch, if the record of this receipt has caused it.

@@ -23,8 +23,15 @@ use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::groups::QueueSettings;
 use crate::read::{Gap, ReadRequest, Reason, RecordAddress};
-use crate::released_wording::letter_lacks_copy;
 use crate::values;
+
+/// A broker ends a dead letter's error message with one of these notes if it could not copy the
+/// job's key and value. Stored letters have no other sign of that, so the notes never change.
+pub const NOT_COPIED: [&str; 3] = [
+    "(the record is too large to copy)",
+    "(the record is no longer in its topic)",
+    "(the record is damaged)",
+];
 
 /// Marks a letter that a rescue has brought from another cluster. Its job may have run here, too.
 pub const RESCUED_HEADER: &str = "__dlq.errors.rescued";
@@ -62,8 +69,8 @@ impl<'a> Letter<'a> {
         let attempts = header(record, "__dlq.errors.delivery.count")?;
         let message = record.headers.last("__dlq.errors.message").flatten();
         let message = String::from_utf8_lossy(message.unwrap_or_default());
-        let has_copy =
-            (record.key.is_some() || record.value.is_some()) && !letter_lacks_copy(&message);
+        let has_copy = (record.key.is_some() || record.value.is_some())
+            && !NOT_COPIED.iter().any(|note| message.ends_with(note));
         Some(Self { job, attempts, message, has_copy })
     }
 }

@@ -25,7 +25,7 @@ pub use job_changes::{ChangedJob, ChangedJobs, JobChoice, SkipRequest, retry, sk
 pub use jobs::{Acknowledged, FailedReceipt, JsonJob, QueueCache, acknowledge};
 pub use keys::JobKey;
 pub use letters::{
-    LetterFilter, LetterListing, ListedLetter, RESCUED_HEADER, find_letter_topic,
+    LetterFilter, LetterListing, ListedLetter, NOT_COPIED, RESCUED_HEADER, find_letter_topic,
     letter_topic_warnings, list_letters,
 };
 pub use listing::{JobFilter, JobListing, JobStateName, ListedJob, list_jobs};

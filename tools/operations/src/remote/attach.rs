@@ -17,7 +17,6 @@ use super::rewind::{MovedOffset, Rewind, interrupted, moves_in_words, replaced_s
 use super::status::StoreCatalog;
 use super::tiers::offsets_of;
 use crate::clock::wall_clock;
-use crate::released_wording::codes_of_attach;
 use crate::{Failure, trash, values};
 
 #[derive(Clone, Copy, Debug)]
@@ -146,7 +145,7 @@ pub async fn attach(admin: &Admin, options: AttachOptions<'_>) -> Result<Attachm
     verdict.extend(judge_topics(lacks_schemas, trashed));
     // The findings that were known before the attach have had their ruling.
     let mut ruling = verdict.report();
-    ruling.codes.extend(effect.warnings.iter().flat_map(|it| codes_of_attach(it)));
+    ruling.codes.extend(effect.warnings.iter().flat_map(|it| labelled_codes(it)));
     Ok(Attachment {
         dry_run,
         changed: effect.is_changed,
@@ -175,6 +174,13 @@ fn judge_topics(lacks_schemas: bool, trashed: Option<String>) -> Verdict {
     schemas.into_iter().chain(trash).collect()
 }
 
+/// The codes that a broker's warning or refusal has in brackets, as all findings do. They may come
+/// from the controller, whose refusals reach the asked broker only as text.
+fn labelled_codes(message: &str) -> BTreeSet<&'static str> {
+    let shown = codes::ALL.iter().filter(|code| message.contains(&code.label()));
+    shown.map(|code| code.name).collect()
+}
+
 async fn request(admin: &Admin, options: AttachOptions<'_>) -> Result<RemoteAttachment, Failure> {
     let how = AttachRemote::new()
         .take_over(options.take_over)
@@ -189,7 +195,7 @@ async fn request(admin: &Admin, options: AttachOptions<'_>) -> Result<RemoteAtta
         admin.attach_remote(how).await
     };
     effect.map_err(|error| {
-        let codes = codes_of_attach(&error.to_string());
+        let codes = labelled_codes(&error.to_string());
         Failure::from(error).with_codes(codes)
     })
 }

@@ -18,7 +18,7 @@ use thalweg_registry_client::{
 };
 
 use super::topic::ambiguous_id;
-use crate::released_wording::mentions;
+use crate::values::mentions;
 use crate::{Failure, FailureKind};
 
 /// A format as the value of an option or of a form's field.
@@ -233,7 +233,12 @@ fn missing_reference(target: &VersionName) -> Failure {
 
 /// Names the subject, because a list has several.
 fn about(schema: &NewSchema, error: RegistryError) -> Failure {
-    Failure::from(error).map_text(|text| {
+    let is_incompatible_json = error.status() == Some(409) && schema.format == SchemaFormat::Json;
+    let hint = is_incompatible_json.then_some(
+        "if the schema only adds or removes optional properties, `thalweg schema set SUBJECT \
+         --json-policy lenient` allows it",
+    );
+    Failure::from(error).with_hints(hint).map_text(|text| {
         if mentions(&text, &schema.subject) { text } else { format!("{}: {text}", schema.subject) }
     })
 }

@@ -3,7 +3,7 @@
 use thalweg_client::ErrorCode;
 use thalweg_registry_client::RegistryError;
 
-use crate::{Failure, FailureKind, released_wording};
+use crate::{Failure, FailureKind};
 
 const UNKNOWN_SUBJECT: u32 = 40401;
 
@@ -26,13 +26,8 @@ impl From<RegistryError> for Failure {
             400..500 => FailureKind::Invalid,
             _ => FailureKind::Unavailable,
         };
-        let hint = if code == Some(UNKNOWN_SUBJECT) {
-            Some("`thalweg schema list` shows the subjects")
-        } else if status == 409 && released_wording::needs_lenient_policy(&message) {
-            Some("`thalweg schema set SUBJECT --json-policy lenient` sets that policy")
-        } else {
-            None
-        };
+        let is_unknown_subject = code == Some(UNKNOWN_SUBJECT);
+        let hint = is_unknown_subject.then_some("`thalweg schema list` shows the subjects");
         Self::quoting(kind, &message).with_hints(hint)
     }
 }

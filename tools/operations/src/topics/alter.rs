@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use thalweg_client::{Admin, AdminError, AlterTopic, ErrorCode};
+use thalweg_client::{Admin, AlterTopic};
 use thalweg_config::SCHEMA_REGISTRY;
 
 use super::key_order::moved_keys_note;
@@ -15,7 +15,6 @@ use super::protection::{kept_retention_note, retention_to_keep};
 use super::settings::{self, MINIMUM, Settings, minimum_warning, no_spare_warning, refuse_seconds};
 use crate::cluster::FullDisks;
 use crate::failure::Failure;
-use crate::failure_kind::FailureKind;
 use crate::results::Warned;
 use crate::schemas::fault_warnings;
 use crate::values::printable;

@@ -22,7 +22,7 @@ pub async fn check_warnings(admin: &Admin, topic: &str) -> Vec<String> {
             Some(format!("warning: {}; see `thalweg cluster check`", problem.message))
         }
         ProblemKind::TopicCreatedAgain => {
-            Some(format!("warning: {}\n  hint: {}", problem.message, problem.remedy.as_ref()?))
+            Some(format!("warning: {}\n  hint: {}", problem.message, problem.remedy))
         }
         _ => None,
     };

@@ -18,7 +18,6 @@ use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::cluster::{FuturePlacement, rack_warnings, racks_of};
 use thalweg_operations::failure::Failure;
-use thalweg_operations::released_wording::without_partition;
 use thalweg_operations::topics::insync_replicas_min;
 use thalweg_operations::values;
 
@@ -347,8 +346,11 @@ fn check_results(results: &[MovedPartition], consequence: &str) -> Result<(), Fa
     let mut refusals = results.iter().filter_map(|result| {
         let error = result.error.as_ref()?;
         let MovedPartition { topic, partition, .. } = result;
-        let reason = without_partition(&error.message, topic.as_str(), partition.get());
-        Some(values::printable(&format!("{topic}:{partition}: {reason}")))
+        Some(if values::mentions(&error.message, topic.as_str()) {
+            values::printable(&error.message)
+        } else {
+            values::printable(&format!("{topic}:{partition}: {error}"))
+        })
     });
     let mut lines: Vec<String> = refusals.by_ref().take(REFUSALS_MAX).collect();
     if lines.is_empty() {

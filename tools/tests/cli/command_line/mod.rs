@@ -28,7 +28,7 @@ mod pipes;
 mod positions;
 mod protection;
 mod records;
-mod released_wording;
+mod refusal_details;
 mod retire;
 mod rules;
 mod secured;

@@ -81,7 +81,7 @@ fn wrong_moves_and_drains_change_nothing() {
         ("cluster move absent --to 1", 1, "absent"),
         ("cluster move events:2 --to 1", 1, "events has partitions 0 to 1"),
         ("cluster move events:0 --to 9", 1, "broker 9"),
-        ("cluster move events:0 --to 1,1", 1, "events:0: broker 1 is named twice"),
+        ("cluster move events:0 --to 1,1", 1, "events, partition 0: broker 1 is named twice"),
         ("cluster move --file absent.json", 1, "cannot read absent.json"),
         ("cluster drain 9", 1, "broker 9 is not registered"),
         ("cluster drain 1", 1, "no other broker would remain"),

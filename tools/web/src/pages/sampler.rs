@@ -155,6 +155,7 @@ impl Sampler {
             RUNNING.fetch_sub(1, Ordering::Relaxed);
             let silence = ended.and_then(Result::err).map(|error| {
                 Failure::quoting(FailureKind::Unavailable, &error.to_string())
+                    .with_detail(error.detail())
                     .into_wording()
                     .for_http()
             });

@@ -386,7 +386,9 @@ impl GroupTask {
                         let group = self.group.clone();
                         let code = error.code;
                         let message = error.message;
-                        self.finish(sent, Err(CommitError::Refused { group, code, message }));
+                        let detail = sent.last.detail();
+                        let refused = CommitError::Refused { group, code, message, detail };
+                        self.finish(sent, Err(refused));
                     }
                     _ => {
                         let pause = self.commits.backoff.soon(fastrand::f64());

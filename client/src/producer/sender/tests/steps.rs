@@ -188,7 +188,7 @@ impl SenderWorld {
             1 => {
                 let code = ErrorCode::UnknownProducer;
                 let message = "another cluster".to_owned();
-                AdminError::Refused { operation, code, message }
+                AdminError::Refused { operation, code, message, detail: None }
             }
             _ => {
                 self.brokers.journal.note("identified", "");
