@@ -70,7 +70,7 @@ pub(crate) fn enter(
     role: MemberRole,
 ) -> Result<Entered, GroupError> {
     check_named_group(&beat.group)?;
-    check_role(groups, context, beat, role)?;
+    check_role(groups, beat, role)?;
     check_heartbeat(groups, beat)?;
     let claim = match beat.epoch {
         MemberEpoch::LEAVE => return Ok(Entered::Left(leave(groups, beat))),
@@ -91,12 +91,7 @@ pub(crate) fn enter(
 }
 
 /// Checks that consumers stay out of queues, and workers out of other groups.
-fn check_role(
-    groups: &Groups,
-    context: &GroupContext<'_>,
-    beat: &Heartbeat,
-    role: MemberRole,
-) -> Result<(), GroupError> {
+fn check_role(groups: &Groups, beat: &Heartbeat, role: MemberRole) -> Result<(), GroupError> {
     if role == MemberRole::Consumer {
         return groups.refuse_queue(&beat.group);
     }

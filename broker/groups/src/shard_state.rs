@@ -20,7 +20,7 @@ use crate::round::{Round, RoundStep};
 use crate::shares::{ShareKind, UserCounts};
 use crate::starts::{self, LogRanges};
 use crate::state::Groups;
-use crate::transaction::{TransactionError, TransactionFigures, TransactionOptions, Transactions};
+use crate::transaction::{TransactionFigures, TransactionOptions, Transactions};
 use crate::{classic, copied_offsets, eviction, merged_topics, offsets, pending_offsets, queue};
 
 /// The state of a shard. Its driver writes the records of each [`Round`], and sends the responses
@@ -50,7 +50,7 @@ impl ShardState {
     pub fn loaded(&mut self, context: &GroupContext<'_>) -> Round {
         let records = self.groups.loaded(context);
         self.transactions.loaded(context);
-        self.finish(Round { records, ..Round::default() }, context)
+        self.finish(Round { records, ..Round::default() })
     }
 
     /// Processes requests in order.

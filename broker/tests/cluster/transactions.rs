@@ -9,7 +9,6 @@ use thalweg_cluster::OFFSETS_TOPIC;
 use thalweg_config::{Address, BrokerConfig};
 use thalweg_groups::shard_of;
 use thalweg_harness::until;
-use thalweg_protocol::ErrorCode;
 use thalweg_test::internal::cluster::{Cluster, number, read_values, voters_until, within};
 use thalweg_units::Millis;
 

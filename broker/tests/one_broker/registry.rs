@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use thalweg_client::{Admin, AdminError, AlterTopic, Client, MirrorAppend, NewTopic, Record};
 use thalweg_harness::Metrics;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
-use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
+use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs};
 use thalweg_test::internal::one_broker::{Fixture, create};
 
 const TOPIC: &str = "_schemas";

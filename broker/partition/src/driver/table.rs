@@ -8,7 +8,7 @@
 //! - *changing its disk*: its log is closed, and is about to be opened on another disk.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, RwLock};
 
 use thalweg_protocol::{

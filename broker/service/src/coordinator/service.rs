@@ -12,9 +12,9 @@ use futures_util::future::Either;
 use thalweg_cluster::{Heartbeats, MetadataHandle, OFFSETS_TOPIC};
 use thalweg_config::BrokerConfig;
 use thalweg_groups::{
-    DescribedGroup, DescribedTransaction, GroupError, GroupOptions, GroupState, ListedGroup, Name,
-    Request, ShardResponse, TransactionError, TransactionFilter, TransactionOptions, check_group,
-    check_queue_name, check_transactional_id,
+    DescribedGroup, DescribedTransaction, GroupOptions, GroupState, ListedGroup, Name, Request,
+    ShardResponse, TransactionFilter, TransactionOptions, check_group, check_queue_name,
+    check_transactional_id,
 };
 use thalweg_metrics::{CoordinatorMetrics, GroupSeries, TransactionMetrics};
 use thalweg_partition::{PartitionTable, QueueHolds};

@@ -18,7 +18,7 @@ use thalweg_units::Millis;
 use super::producer::{OK, RawProducer, TV1, TV2};
 use crate::kafka::client::{KafkaClient, start_connected};
 use crate::kafka::data::batch;
-use crate::kafka::groups::{start, start_with};
+use crate::kafka::groups::start;
 
 const FIRST: PartitionIndex = PartitionIndex::new(0);
 

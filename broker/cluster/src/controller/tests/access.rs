@@ -6,9 +6,9 @@ use thalweg_protocol::access::{
 };
 use thalweg_protocol::{ErrorCode, TimestampMs};
 
-use super::{ControllerCluster, registration};
+use super::ControllerCluster;
 use crate::controller::{
-    ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, EDITS_MAX, Each, Refusal, Rules, USERS_MAX,
+    ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, EDITS_MAX, Each, Refusal, USERS_MAX,
 };
 use crate::metadata::exported_access::ExportedAccess;
 use crate::metadata::image::Image;

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use thalweg_protocol::{BrokerId, ErrorCode};
 
-use super::{ControllerCluster, id, new_topic, registration, restored};
-use crate::controller::{NewTopic, Refusal, TopicChange};
+use super::{ControllerCluster, id, registration, restored};
+use crate::controller::Refusal;
 use crate::metadata::cluster_settings::{Balance, ClusterSettings, SettingEdit};
-use crate::metadata::image::Factor;
 use crate::request::ControllerRequest;
 
 const CLUSTER: BrokerId = BrokerId::NONE;

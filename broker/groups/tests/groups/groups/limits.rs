@@ -1,8 +1,8 @@
 //! The limits of groups, shards, brokers and requests.
 
 use thalweg_groups::{
-    Commit, CommitItem, DeleteOffsets, FetchOffsets, GroupContext, GroupError, GroupOptions,
-    Heartbeat, MemberRole, QueueCall, QueueStart, Request, ShardResponse,
+    Commit, CommitItem, DeleteOffsets, FetchOffsets, GroupError, GroupOptions, Heartbeat, Request,
+    ShardResponse,
 };
 use thalweg_protocol::{ErrorCode, LeaderEpoch, MemberEpoch, Offset, TopicPartition};
 

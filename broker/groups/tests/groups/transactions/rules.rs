@@ -5,12 +5,12 @@ use std::time::Duration;
 use thalweg_groups::{
     ConnectionNumber, EndMode, EndReason, Enlistment, MarkerConfirmation, Request, ShardRecord,
     ShardResponse, StoredTransaction, TransactionFigures, TransactionFilter, TransactionOptions,
-    TransactionOutcome, TransactionRequest, TransactionState, TransactionalCommit,
+    TransactionOutcome, TransactionRequest, TransactionState,
 };
 use thalweg_protocol::batch::control::Marker::{self, Abort, Commit};
 use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId, ProducerPair, TransactionNumber};
 
-use super::fixture::{DAY, HOUR, ID, commit, context, partition};
+use super::fixture::{DAY, HOUR, ID, context, partition};
 use super::tester::{
     KEEP, RAISE, Response, TIMEOUT, Tester, init, pair, pending, permit, producer,
 };
