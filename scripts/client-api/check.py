@@ -1,13 +1,13 @@
 """Compares the API of thalweg-client and thalweg-test with the released API.
 
-Run it in the root of the workspace. Ends with 1 if a rule is violated.
-See docs/internals/releasing.md.
+Run it in the root of the workspace. Ends with 1 if a rule is violated, or if the changelog lacks a
+break. See docs/internals/releasing.md.
 """
 
 import argparse
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 
 from listing import EXHAUSTIVE, WIRE_MESSAGE, Api, list_api
@@ -15,25 +15,49 @@ from rustdoc import Workspace
 
 CRATES = ["thalweg_client", "thalweg_test"]
 RELEASED = Path(__file__).with_name("released.txt")
+CHANGELOG = Path(__file__).parents[2] / "CHANGELOG.md"
 HEADER = (
     "# The API of the last release, written by `check.py --release`; "
     "see docs/internals/releasing.md."
 )
 
 
-def violations(released: Api, current: Api) -> Iterator[tuple[str, str]]:
-    """Yields the name of an item and its problem."""
-    for name in sorted(released.keys() - current.keys()):
-        yield name, "was removed"
+def violations(
+    released: Api, current: Api, announced: Collection[str] = ()
+) -> Iterator[tuple[str, str]]:
+    """Yields the name of an item and its problem. Accepts the breaks that are `announced`."""
+    for name, why, needed in breaks(released, current):
+        if needed not in announced:
+            yield name, f"{why}; keep it, or name `{needed}` in the changelog's table for upgrading"
     for name, promises in sorted(current.items()):
         before = released.get(name, set())
-        # A struct of the client may replace a wire message.
-        for promise in sorted(before - promises - {WIRE_MESSAGE}):
-            yield name, f"no longer matches `{promise}`"
         if WIRE_MESSAGE in promises - before:
             yield name, "is a newly exposed wire message; give the client a type of its own"
         if is_exhaustive(promises) and not is_exhaustive(before):
             yield name, "is newly exhaustive; mark it #[non_exhaustive]"
+
+
+def breaks(released: Api, current: Api) -> Iterator[tuple[str, str, str]]:
+    """Yields the name of an item, its break, and the name by which the changelog announces it."""
+    for name, promises in sorted(released.items()):
+        item = name.rpartition("::")[2]
+        if name not in current:
+            yield name, "was removed", item
+            continue
+        # A struct of the client may replace a wire message.
+        for promise in sorted(promises - current[name] - {WIRE_MESSAGE}):
+            member = re.match(r"(?:async |unsafe )*(?:fn|field|variant|const|type) (\w+)", promise)
+            # The only promise of a free function or a constant repeats its name.
+            needed = f"{item}::{member[1]}" if member and member[1] != item else item
+            yield name, f"no longer matches `{promise}`", needed
+
+
+def announced_names(changelog: str) -> set[str]:
+    """The texts between backticks in the table for upgrading to the next release."""
+    section = changelog.partition("\n## Unreleased\n")[2].partition("\n## ")[0]
+    steps = section.partition("\n### Upgrading")[2].partition("\n### ")[0]
+    rows = (line for line in steps.splitlines() if line.startswith("|"))
+    return {name for row in rows for name in re.findall(r"`([^`]+)`", row)}
 
 
 def is_exhaustive(promises: set[str]) -> bool:
@@ -66,9 +90,10 @@ def main() -> None:
     parser.add_argument("--release", action="store_true", help="if it passes, record the API")
     is_release = parser.parse_args().release
     released, current = decode(RELEASED.read_text()), list_api(CRATES, Workspace().crate)
-    if found := [f"client-api: {name} {why}" for name, why in violations(released, current)]:
+    problems = violations(released, current, announced_names(CHANGELOG.read_text()))
+    if found := [f"client-api: {name} {why}" for name, why in problems]:
         sys.exit("\n".join([*found, "client-api: docs/internals/releasing.md explains the rules"]))
-    print(f"client-api: all {len(released)} released items are intact")
+    print(f"client-api: the changelog names every break of the {len(released)} released items")
     if is_release:
         RELEASED.write_text(encode(current))
 

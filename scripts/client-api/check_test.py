@@ -5,8 +5,8 @@ import unittest
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from check import RELEASED, decode, encode, violations
-from listing import Api, list_api
+from check import announced_names, decode, encode, violations
+from listing import EXHAUSTIVE, WIRE_MESSAGE, Api, list_api
 from rustdoc import Workspace, document
 
 OPEN = "#[non_exhaustive] pub"
@@ -60,6 +60,31 @@ GROWN_STRUCTS = {
     "DescribedTopic": "client::DescribedTopic",
 }
 
+CHANGELOG = """# Changes
+
+## Unreleased
+
+`Prose`
+
+### Upgrading from 1.0.0
+
+`BesideTheTable`
+
+| if you have | what changes | what to do |
+|---|---|---|
+| `A::f` or `B` | It is gone. | Call `A::g`. |
+
+### Other changes
+
+| `OtherTable` |
+
+## 1.0.0
+
+### Upgrading from 0.9.0
+
+| `Earlier` |
+"""
+
 
 def api_of(modules: dict[str, str]) -> Api:
     """The API of a crate with these modules. One crate for all cases saves runs of rustdoc."""
@@ -87,6 +112,7 @@ class CheckTest(unittest.TestCase):
 
     def test_new_fields_of_reexported_structs_are_found(self) -> None:
         workspace, protocol = Workspace(), "thalweg_protocol"
+        before = list_api(["thalweg_client"], workspace.crate)
         # The field also exposes a message that the client does not export.
         field = "pub added: crate::native::DescribeClusterRequest,"
         with TemporaryDirectory() as folder:
@@ -98,11 +124,32 @@ class CheckTest(unittest.TestCase):
                 file.write_text(code)
             workspace.documented[protocol] = workspace.document(protocol, sources)
         current = list_api(["thalweg_client"], workspace.crate)
-        found = list(violations(decode(RELEASED.read_text()), current))
+        found = list(violations(before, current))
         grown = [name for name, why in found if "no longer matches `exhaustive" in why]
         self.assertEqual(grown, list(GROWN_STRUCTS.values()))
         exposed = [name for name, why in found if "wire message" in why]
         self.assertEqual(exposed, ["protocol::DescribeClusterRequest"])
+
+
+class AnnouncementTest(unittest.TestCase):
+    def test_only_the_next_table_for_upgrading_counts(self) -> None:
+        self.assertEqual(announced_names(CHANGELOG), {"A::f", "A::g", "B"})
+        self.assertEqual(announced_names(CHANGELOG.replace("Unreleased", "1.1.0")), set())
+
+    def test_each_break_needs_its_own_name(self) -> None:
+        promises = {"async fn f()", "field x: u8", "variant V: exhaustive", "impl Copy"}
+        released = {"c::A": {"struct", *promises}, "c::B": {"enum"}, "c::free": {"fn free()"}}
+        current = {"c::A": {"struct"}, "c::free": {"fn free(u8)"}}
+        names = {"A", "A::f", "A::x", "A::V", "B", "free"}
+        self.assertEqual(list(violations(released, current, names)), [])
+        for name in names:
+            with self.subTest(name):
+                [(_, why)] = violations(released, current, names - {name})
+                self.assertIn(f"name `{name}` in the changelog", why)
+
+    def test_rules_for_new_types_allow_no_exception(self) -> None:
+        current = {"c::A": {EXHAUSTIVE, WIRE_MESSAGE}}
+        self.assertEqual(len(list(violations({}, current, {"A"}))), 2)
 
 
 if __name__ == "__main__":
