@@ -94,7 +94,7 @@ codes! {
     INEXACT_QUEUE = "inexact-queue", Lost, Report,
         "the backup has only the start offsets of some partitions, so after a restore these \
          queues repeat the later jobs that they have finished: {subjects}",
-        ". A coordinator exports the jobs from metadata version 6 on, and up to 32 MiB for a queue";
+        ". A coordinator exports up to 32 MiB of jobs for a queue";
 
     MISSING_DEAD_LETTERS = "missing-dead-letters", Lost, Report,
         "the backup has queues without their dead-letter topics, which must be created after a \
@@ -177,8 +177,8 @@ codes! {
          election has happened during this run: the last record was deleted or damaged",
         ". In that case, back up again";
 
-    /// The queue's start offset may belong to records that were replaced before the run. From
-    /// metadata version 6 on, the leader corrects such an offset first.
+    /// The queue's start offset may belong to records that were replaced before the run. Usually
+    /// the leader corrects such an offset first.
     UNCOMPARED_QUEUE = "uncompared-queue", Unknown, Report,
         "{subjects}: queue {queue} may skip jobs after a restore, if an attach or an unclean \
          election has happened since its last worker ran",
