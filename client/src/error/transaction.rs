@@ -2,7 +2,7 @@
 
 use thalweg_protocol::ErrorCode;
 
-use super::ConfigError;
+use super::{ConfigError, RefusalDetail};
 
 /// The reason why a transaction is not known to be committed. The variant says what to do.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -53,6 +53,8 @@ pub enum TransactionError {
         code: Option<ErrorCode>,
         /// The cause.
         reason: String,
+        /// The fact that the code does not tell, if there is one.
+        detail: Option<RefusalDetail>,
     },
     /// An option is invalid.
     #[error(transparent)]
@@ -60,6 +62,12 @@ pub enum TransactionError {
 }
 
 impl TransactionError {
+    /// The fact that the error code does not tell, if there is one.
+    pub fn detail(&self) -> Option<RefusalDetail> {
+        let Self::Refused { detail, .. } = self else { return None };
+        detail.clone()
+    }
+
     /// The error code, if a broker has refused the producer or the transaction for good.
     pub const fn code(&self) -> Option<ErrorCode> {
         match self {

@@ -4,7 +4,7 @@
 use thalweg_protocol::ErrorCode;
 
 use crate::consumer::CommitError;
-use crate::error::{AdminError, SendError, TransactionError};
+use crate::error::{AdminError, RefusalDetail, SendError, TransactionError};
 
 /// The error for a failed request to the coordinator, if the transaction is certainly not
 /// committed.
@@ -13,7 +13,7 @@ pub(super) fn of_coordinator(id: &str, error: &AdminError) -> TransactionError {
         AdminError::Refused { code: ErrorCode::ProducerFenced, message, .. } => {
             TransactionError::Fenced { id: id.to_owned(), reason: message.clone() }
         }
-        _ => by_code(id, error.code(), error.to_string()),
+        _ => by_code(id, error.code(), error.to_string(), error.detail()),
     }
 }
 
@@ -23,25 +23,37 @@ pub(super) fn of_record(id: &str, error: &SendError) -> TransactionError {
         SendError::RecordTooLarge { .. }
         | SendError::UnknownPartitioning { .. }
         | SendError::UnknownTopic { .. }
-        | SendError::UnknownPartition { .. } => refused(id, error.code(), error.to_string()),
-        _ => by_code(id, error.code(), error.to_string()),
+        | SendError::UnknownPartition { .. } => {
+            refused(id, error.code(), error.to_string(), error.detail())
+        }
+        _ => by_code(id, error.code(), error.to_string(), error.detail()),
     }
 }
 
 pub(super) fn of_offsets(id: &str, error: &CommitError) -> TransactionError {
-    by_code(id, error.code(), error.to_string())
+    by_code(id, error.code(), error.to_string(), error.detail())
 }
 
-fn by_code(id: &str, code: Option<ErrorCode>, reason: String) -> TransactionError {
+fn by_code(
+    id: &str,
+    code: Option<ErrorCode>,
+    reason: String,
+    detail: Option<RefusalDetail>,
+) -> TransactionError {
     if code.is_none_or(is_temporary) {
         TransactionError::Aborted { id: id.to_owned(), reason }
     } else {
-        refused(id, code, reason)
+        refused(id, code, reason, detail)
     }
 }
 
-fn refused(id: &str, code: Option<ErrorCode>, reason: String) -> TransactionError {
-    TransactionError::Refused { id: id.to_owned(), code, reason }
+fn refused(
+    id: &str,
+    code: Option<ErrorCode>,
+    reason: String,
+    detail: Option<RefusalDetail>,
+) -> TransactionError {
+    TransactionError::Refused { id: id.to_owned(), code, reason, detail }
 }
 
 /// Whether a new transaction may succeed. An old epoch comes from a timeout or from a newer

@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use thalweg_client::{
-    AdminError, AlterTopic, CallError, Client, ErrorCode, LeaderEpoch, NewTopic, Offset,
-    OffsetQuery, Record, TimestampMs,
+    AdminError, AlterTopic, Client, ErrorCode, LeaderEpoch, NewTopic, Offset, OffsetQuery, Record,
+    TimestampMs,
 };
 use thalweg_harness::ClosedPort;
 use tokio::time::timeout;

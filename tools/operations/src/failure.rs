@@ -459,7 +459,8 @@ impl From<TransactionError> for Failure {
                 "`thalweg transaction describe ID` shows the outcome, until the id is used again",
             ),
             // The hint for an unknown transactional id does not fit a producer.
-            error => Self::quoting(FailureKind::of_code(error.code()), &error.to_string()),
+            error => Self::quoting(FailureKind::of_code(error.code()), &error.to_string())
+                .with_detail(error.detail()),
         }
     }
 }

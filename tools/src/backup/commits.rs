@@ -7,8 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use thalweg_client::{
-    Admin, AdminError, CallError, ErrorCode, Offset, PartitionIndex, ProducerId, TimestampMs,
-    TransactionState,
+    Admin, AdminError, CallError, Offset, PartitionIndex, ProducerId, TimestampMs, TransactionState,
 };
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;

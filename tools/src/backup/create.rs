@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{Admin, AdminError, CallError, TimestampMs, TopicId, TopicName};
+use thalweg_client::{Admin, AdminError, TimestampMs, TopicId, TopicName};
 use thalweg_command::console::Console;
 use thalweg_command::runtime::{Runtime, runtime};
 use thalweg_operations::clock::{Started, wall_clock};

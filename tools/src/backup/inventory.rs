@@ -12,9 +12,9 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use thalweg_client::access::{AclFilter, Permission, ResourceKind, WILDCARD};
 use thalweg_client::{
-    Admin, AdminError, CallError, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic,
-    ErrorCode, GroupDetails, GroupProgress, Offset, PartitionIndex, QueueEntries, QueuePartition,
-    TopicId, TopicName,
+    Admin, AdminError, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic, ErrorCode,
+    GroupDetails, GroupProgress, Offset, PartitionIndex, QueueEntries, QueuePartition, TopicId,
+    TopicName,
 };
 use thalweg_cluster::{ClusterSettings, ExportedAccess, TopicSettings};
 use thalweg_config::DEAD_LETTER_TOPIC;

@@ -511,7 +511,7 @@ impl Member<'_> {
         let own = self.consumer.member_id();
         let mut members = described.group.members.iter();
         let own = members.find(|member| Some(&member.member) == own.as_ref());
-        described.state == GroupState::Stable && own.is_some_and(|own| own.target.is_empty())
+        described.group.state == GroupState::Stable && own.is_some_and(|own| own.target.is_empty())
     }
 }
 

@@ -7,7 +7,7 @@ use thalweg_groups::{
 };
 use thalweg_protocol::native::{self, ApiError, GroupPartitions};
 use thalweg_protocol::{
-    BrokerId, ErrorCode, GroupEpoch, Offset, PartitionIndex, ProducerPair, TopicPartition,
+    BrokerId, GroupEpoch, Offset, PartitionIndex, ProducerPair, TopicPartition,
 };
 use thalweg_service::api::native_fields::error;
 use thalweg_service::api::{Failure, groups, transactions};

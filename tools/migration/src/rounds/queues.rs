@@ -10,7 +10,7 @@ use thalweg_operations::migration::CopiedPause;
 use thalweg_protocol::native::job_checksum;
 
 use crate::context::Context;
-use crate::source::{GroupOffsets, SourceGroup};
+use crate::source::SourceGroup;
 
 /// The commit metadata of a queue whose entries were cut, which equals no digest.
 pub(super) const PARTIAL: &str = "entries:partial";

@@ -235,8 +235,8 @@ fn missing_reference(target: &VersionName) -> Failure {
 fn about(schema: &NewSchema, error: RegistryError) -> Failure {
     let is_incompatible_json = error.status() == Some(409) && schema.format == SchemaFormat::Json;
     let hint = is_incompatible_json.then_some(
-        "if the schema only adds or removes optional properties, `thalweg schema set SUBJECT \
-         --json-policy lenient` allows it",
+        "if the schema only adds or removes optional properties, \
+         `thalweg schema set SUBJECT --json-policy lenient` allows it",
     );
     Failure::from(error).with_hints(hint).map_text(|text| {
         if mentions(&text, &schema.subject) { text } else { format!("{}: {text}", schema.subject) }

@@ -190,8 +190,8 @@ impl Connection {
         Ok(native_response::<R>(version, within(self.read_frame()).await?))
     }
 
-    /// The next response in the newest version, which has no body after an error. `None` if the broker has
-    /// closed the connection.
+    /// The next response in the newest version, which has no body after an error. `None` if the
+    /// broker has closed the connection.
     pub async fn answer<T: native::Wire>(&mut self) -> Option<(ResponseHeader, Option<T>)> {
         let (header, body) = decode_response_header(self.receive().await?).unwrap();
         let body = header.error.is_none().then(|| decode_body(body).unwrap());
