@@ -81,8 +81,7 @@ pub use topic_rule::{
     RuleDemand, SettingBound, SpaceLimit, TopicPattern, TopicRule, TopicRuleError,
 };
 pub use topic_validation::{
-    SchemaValidation, SubjectStrategy, VALIDATION_SETTINGS, ValidationAction, is_subject_of,
-    omitted_validation,
+    SchemaValidation, SubjectStrategy, ValidationAction, is_subject_of, omitted_validation,
 };
 pub use topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType,

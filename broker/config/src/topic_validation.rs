@@ -15,19 +15,6 @@ pub(crate) const VALUE_STRATEGY: [&str; 2] =
     ["confluent.value.subject.name.strategy", "redpanda.value.subject.name.strategy"];
 pub(crate) const VALIDATION_ACTION: &str = "schema.validation.action";
 
-/// The names of all settings for validation.
-pub const VALIDATION_SETTINGS: [&str; 9] = [
-    KEY_VALIDATION[0],
-    KEY_STRATEGY[0],
-    VALUE_VALIDATION[0],
-    VALUE_STRATEGY[0],
-    KEY_VALIDATION[1],
-    KEY_STRATEGY[1],
-    VALUE_VALIDATION[1],
-    VALUE_STRATEGY[1],
-    VALIDATION_ACTION,
-];
-
 /// The Java package of Confluent's strategies.
 const STRATEGY_PACKAGE: &str = "io.confluent.kafka.serializers.subject.";
 

@@ -1,7 +1,7 @@
 //! Topics that a group has left are no part of its lag, and only a set retention ends their
 //! offsets.
 
-use thalweg_groups::{Heartbeat, Request, ShardRecord};
+use thalweg_groups::{GroupContext, Heartbeat, Request, ShardRecord};
 use thalweg_protocol::{Offset, TopicId};
 
 use super::rules::{Tester, heartbeat, join};
