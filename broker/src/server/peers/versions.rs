@@ -14,7 +14,7 @@ pub(super) struct PeerVersions(Vec<(Api, u16)>);
 /// Two releases have no version of a request in common.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "it speaks {api} {theirs}, this release ({release}) speaks versions {min} to {max}; upgrade the older broker of the two. From a release before 0.6.0, either upgrade all brokers to 0.6.0 first and run `thalweg cluster upgrade`, or stop them all and start them with this release",
+    "it speaks {api} {theirs}, this release ({release}) speaks versions {min} to {max}; upgrade the older broker of the two",
     api = api.name(),
     release = env!("CARGO_PKG_VERSION"),
     min = api.range().version_min,
