@@ -210,7 +210,6 @@ pub trait ClusterTopics: Sync {
 
 /// The context of a request: the time, the topics, and the sizes of other shards.
 #[derive(Clone, Copy)]
-#[expect(clippy::struct_excessive_bools, reason = "facts about the cluster, not states")]
 pub struct GroupContext<'a> {
     /// The time for sessions.
     pub now: Monotonic,
