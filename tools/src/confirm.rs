@@ -3,7 +3,31 @@
 use std::io::{self, BufRead};
 
 use thalweg_command::console::Console;
+use thalweg_operations::Preview;
 use thalweg_operations::failure::Failure;
+
+/// Calls `ask` with the `first` preview, and makes the preview `again` after the answer. Asks anew
+/// while the two differ. Returns the newest preview, to which the consent applies.
+pub(crate) async fn as_previewed<P: Preview, F: Future<Output = Result<P, Failure>>>(
+    console: &Console,
+    first: P,
+    again: impl Fn() -> F,
+    ask: impl Fn(&P) -> Result<(), Failure>,
+) -> Result<P, Failure> {
+    let mut shown = first;
+    loop {
+        ask(&shown)?;
+        if !can_ask(console) {
+            return Ok(shown);
+        }
+        let current = again().await?;
+        if current.fingerprint() == shown.fingerprint() {
+            return Ok(current);
+        }
+        console.note("Nothing was done yet: the cluster has changed since this preview.");
+        shown = current;
+    }
+}
 
 /// Asks the user to type the name of the item to delete.
 pub(crate) fn confirm(

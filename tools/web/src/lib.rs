@@ -32,6 +32,7 @@
 //! - `caller/`: credentials, sessions, and a cached client for each login
 //! - `provider/`: a login at an OIDC provider, and the renewal of its token
 //! - `extract/`: paths, queries and bodies, with their limits and error messages
+//! - `forms/`: making each form of the console act once, and keeping its result
 //! - `api/`: the routes below `/v1`
 //! - `registry.rs`: passing on the calls below `/registry`, and the form of their errors
 //! - `pages/`: HTML and SVG that the server renders; shared parts (`ui/`), style sheets and scripts
@@ -44,6 +45,7 @@ mod clock;
 mod credentials;
 mod error;
 mod extract;
+mod forms;
 mod link;
 mod openapi;
 mod options;

@@ -29,6 +29,8 @@ pub(crate) struct Route {
     pub(crate) path: &'static str,
     pub(crate) handler: MethodRouter<Web>,
     pub(crate) effect: RouteEffect,
+    /// Whether the route is the action of a form that must act only once.
+    pub(crate) is_form: bool,
     pub(crate) operation_id: &'static str,
     pub(crate) summary: &'static str,
     pub(crate) query: Option<SchemaOf>,
@@ -94,6 +96,7 @@ impl Route {
             path,
             handler,
             effect: RouteEffect::Changes,
+            is_form: false,
             operation_id: "",
             summary: "",
             query: None,

@@ -17,6 +17,7 @@ use crate::caller::Visitor;
 use crate::changes::{RouteEffect, guard_changes};
 use crate::credentials::RequestCredentials;
 use crate::error::HttpError;
+use crate::forms::{ResultFooter, act_once};
 use crate::options::{Access, Options};
 use crate::origin::ListedOrigin;
 use crate::prefix::{PathPrefix, PrefixRemover};
@@ -39,7 +40,11 @@ pub fn router(options: Options) -> Result<Router, Failure> {
     let remover = PrefixRemover::new(web.options().path_prefix.clone(), paths);
     let add = |router: Router<Web>, route: Route| {
         let guard = from_fn_with_state((web.clone(), route.effect), guard_changes);
-        router.route(route.path, route.handler.route_layer(guard))
+        let mut handler = route.handler.route_layer(guard);
+        if route.is_form {
+            handler = handler.route_layer(from_fn_with_state(web.clone(), act_once));
+        }
+        router.route(route.path, handler)
     };
     let router = routes.into_iter().fold(Router::new(), add);
     let paths = ["", "/", "/{*path}"].map(|rest| format!("{REGISTRY_PREFIX}{rest}"));
@@ -109,7 +114,7 @@ async fn serve(
         // A browser adds the console's cookie even to the requests of a page on another port.
         parts.headers.remove(COOKIE);
     }
-    let audience = Audience::of(&parts);
+    let audience = Audience::of(&parts, &web);
     let prefix = PathPrefix::of(&parts);
     let response = if let Err(error) = origin::check(&parts, web.options()) {
         error.into_response()
@@ -158,19 +163,25 @@ enum Audience {
     RegistryClient,
     /// A script in a browser. A challenge would make the browser ask for a password.
     Script,
-    /// A person who has opened this page, or has sent a form if there is no page.
-    Person(Option<Uri>),
+    Person {
+        /// `None` if the person has sent a form.
+        page: Option<Uri>,
+        user: Option<String>,
+    },
 }
 
 impl Audience {
-    fn of(request: &Parts) -> Self {
+    fn of(request: &Parts, web: &Web) -> Self {
         let accept =
             request.headers.get(ACCEPT).and_then(|it| it.to_str().ok()).unwrap_or_default();
         let wants_data = accept.contains("json") || accept.contains("text/event-stream");
         if request.extensions.get::<RegistryTarget>().is_some() || lacks_registry_prefix(request) {
             Self::RegistryClient
         } else if !wants_data && !request.uri.path().starts_with(API_PREFIX) {
-            Self::Person((request.method == Method::GET).then(|| request.uri.clone()))
+            Self::Person {
+                page: (request.method == Method::GET).then(|| request.uri.clone()),
+                user: Visitor::of(request, web).ok().and_then(|visitor| visitor.session_user()),
+            }
         } else if request.headers.contains_key("sec-fetch-site")
             || request.headers.contains_key("referer")
         {
@@ -194,16 +205,18 @@ impl Audience {
                 response
             }
             Self::Program | Self::RegistryClient | Self::Script => response,
-            Self::Person(page) if needs_login => {
+            Self::Person { page, .. } if needs_login => {
                 let next =
                     page.as_ref().and_then(Uri::path_and_query).map_or("/", |it| it.as_str());
                 Redirect::to(&link::with_query(LOGIN_PATH, &[("next", next)])).into_response()
             }
-            Self::Person(_) => {
+            Self::Person { user, .. } => {
                 let (mut parts, _json) = response.into_parts();
                 parts.headers.remove(CONTENT_TYPE);
                 parts.headers.remove("content-length");
-                (parts, pages::error_page(&error)).into_response()
+                let footer: ResultFooter = parts.extensions.remove().unwrap_or_default();
+                let page = pages::error_page(&error, user.as_deref(), &footer);
+                (parts, page).into_response()
             }
         }
     }

@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::caller::{Caller, Callers, Sessions};
 use crate::clock;
+use crate::forms::FormResults;
 use crate::options::{Access, Options, Provider};
 use crate::turns::Turns;
 
@@ -38,6 +39,7 @@ struct State {
     anonymous: Option<Caller>,
     callers: Callers,
     sessions: Sessions,
+    form_results: FormResults,
     acknowledgements: Turns,
     body_budget: MemoryBudget,
     newest_budget: MemoryBudget,
@@ -58,6 +60,7 @@ impl Web {
             anonymous,
             callers: Callers::default(),
             sessions: Sessions::default(),
+            form_results: FormResults::default(),
             acknowledgements: Turns::new(),
             body_budget: MemoryBudget::new(BODIES_BYTES_MAX),
             newest_budget: MemoryBudget::new(NEWEST_BYTES_MAX),
@@ -71,6 +74,7 @@ impl Web {
         let pause = || self.stopping().run_until_cancelled(tokio::time::sleep(EXPIRY_INTERVAL));
         while pause().await.is_some() {
             self.sessions().expire(clock::now());
+            self.form_results().expire(clock::now());
             self.callers().expire(clock::now());
         }
     }
@@ -111,6 +115,10 @@ impl Web {
 
     pub(crate) fn sessions(&self) -> &Sessions {
         &self.0.sessions
+    }
+
+    pub(crate) fn form_results(&self) -> &FormResults {
+        &self.0.form_results
     }
 
     pub(crate) fn acknowledgements(&self) -> &Turns {

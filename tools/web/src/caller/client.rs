@@ -18,11 +18,11 @@ pub(crate) type Interruption = BoxFuture<'static, HttpError>;
 
 /// Equal for equal credentials. Not `Debug`, because it is a hash of a password.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
-pub(super) struct CallerId([u8; 32]);
+pub(crate) struct CallerId([u8; 32]);
 
 impl CallerId {
     /// Each part is hashed separately, so that no character can move from a name to a password.
-    pub(super) fn of(parts: &[&str]) -> Self {
+    pub(crate) fn of(parts: &[&str]) -> Self {
         let add = |hash: Sha256, part: &&str| hash.chain_update(Sha256::digest(part));
         Self(parts.iter().fold(Sha256::new(), add).finalize().into())
     }
@@ -71,7 +71,7 @@ impl Caller {
         Self { session_ended, ..self }
     }
 
-    pub(super) fn id(&self) -> CallerId {
+    pub(crate) fn id(&self) -> CallerId {
         self.state.id
     }
 

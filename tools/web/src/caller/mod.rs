@@ -14,6 +14,6 @@ mod sessions;
 mod visitor;
 
 pub(crate) use cache::Callers;
-pub(crate) use client::{Caller, Interruption};
+pub(crate) use client::{Caller, CallerId, Interruption};
 pub(crate) use sessions::Sessions;
 pub(crate) use visitor::Visitor;

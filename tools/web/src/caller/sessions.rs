@@ -62,6 +62,10 @@ impl Sessions {
         Some((session.proof.clone(), session.ended.clone()))
     }
 
+    pub(super) fn user(&self, id: &str) -> Option<String> {
+        self.sessions().get(id).map(|session| session.user.clone())
+    }
+
     pub(super) fn end(&self, id: &str) {
         self.sessions().remove(id);
     }

@@ -120,8 +120,22 @@ impl Visitor {
         Ok(cookie)
     }
 
+    /// Equal for the requests of one session, also after that session has ended.
+    pub(crate) fn session_id(&self) -> Option<CallerId> {
+        let cookie = self.cookie.value.as_ref().filter(|_| self.authorization.is_none())?;
+        (!cookie.is_empty()).then(|| CallerId::of(&["session", cookie]))
+    }
+
+    /// The user of the session, without a check of the credentials.
+    pub(crate) fn session_user(&self) -> Option<String> {
+        self.web.sessions().user(self.cookie.value.as_ref()?)
+    }
+
     /// Ends the session. Returns the value of the header `Set-Cookie`.
     pub(crate) fn log_out(&self) -> HeaderValue {
+        if let Some(session) = self.session_id() {
+            self.web.form_results().remove(session);
+        }
         self.end_session();
         self.cookie.clear()
     }

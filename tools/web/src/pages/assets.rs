@@ -32,6 +32,7 @@ const ASSETS: &[(&str, &str, &str)] = &[
     ("console.js", SCRIPT, include_str!("assets/console.js")),
     ("controls.js", SCRIPT, include_str!("assets/controls.js")),
     ("details.js", SCRIPT, include_str!("assets/details.js")),
+    ("forms.js", SCRIPT, include_str!("assets/forms.js")),
     ("jump.js", SCRIPT, include_str!("assets/jump.js")),
     ("keys.js", SCRIPT, include_str!("assets/keys.js")),
     ("live.js", SCRIPT, include_str!("assets/live.js")),

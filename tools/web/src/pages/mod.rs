@@ -19,6 +19,7 @@ mod jump;
 mod login;
 mod moves;
 mod overview;
+mod question;
 mod record;
 mod routes;
 mod sampler;

@@ -1,9 +1,12 @@
 //! The table of the console's routes.
 
+use axum::http::Method;
+
 use super::{
     access, assets, broker, clients, disks, group, groups, jump, login, moves, overview, record,
     schema, topic, topics, transactions, trash,
 };
+use crate::forms;
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
@@ -23,8 +26,10 @@ pub(crate) fn routes() -> Vec<Route> {
         transactions::routes(),
         access::routes(),
         jump::routes(),
-        login::routes(),
         assets::routes(),
     ];
-    tables.into_iter().flatten().collect()
+    let routes = tables.into_iter().flatten();
+    let routes = routes.map(|route| Route { is_form: route.method == Method::POST, ..route });
+    // A login has no sender yet, and may be repeated.
+    routes.chain(login::routes()).chain([forms::result_route()]).collect()
 }

@@ -3,19 +3,20 @@
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
-use axum::http::Method;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use maud::Html;
+use maud::{Html, html};
 use thalweg_client::Client;
 use thalweg_operations::monitor::{Metric, Series};
 use thalweg_registry_client::{Decoder, Registry};
 
 use super::sampler::Sampler;
 use super::snapshot::Snapshot;
-use super::ui::{PageHead, Section, Sidebar, Tone};
+use super::ui::{PageHead, Section, Sidebar, Tone, Updates};
 use crate::caller::Caller;
+use crate::credentials::random_token;
 use crate::error::HttpError;
+use crate::forms::{ResultFooter, SentForm, with_token};
 use crate::options::CommandOptions;
 use crate::web::Web;
 
@@ -29,8 +30,11 @@ pub(crate) struct Viewer {
     /// Whether this is the periodic request with which the browser's script refreshes an open page.
     /// The script takes only the elements with `data-live`, so a handler may leave out all others.
     pub(crate) is_refresh: bool,
-    /// Whether the script may fetch the page again. False for the response to a POST.
-    is_repeatable: bool,
+    /// The form to which the page responds.
+    pub(super) form: Option<SentForm>,
+    footer: ResultFooter,
+    /// The token of the forms on this page.
+    token: String,
     caller: Caller,
     sampler: Arc<Sampler>,
 }
@@ -38,7 +42,9 @@ pub(crate) struct Viewer {
 impl Viewer {
     /// The whole document.
     pub(crate) fn page(&self, page: PageHead, body: &Html) -> Response {
-        page.render(&self.sidebar(), self.is_repeatable, body).into_response()
+        let body = html! { (with_token(body, &self.token)) (self.footer.0) };
+        let updates = if self.form.is_some() { Updates::HeadOnly } else { Updates::All };
+        page.render(&self.sidebar(), updates, &body).into_response()
     }
 
     /// The options with which a command reaches the same cluster, as the same user.
@@ -100,7 +106,9 @@ impl FromRequestParts<Web> for Viewer {
             snapshot: sampler.snapshot(),
             may_change: web.allows_changes(),
             is_refresh: parts.headers.contains_key("thalweg-refresh"),
-            is_repeatable: parts.method == Method::GET,
+            form: parts.extensions.get().cloned(),
+            footer: parts.extensions.get().cloned().unwrap_or_default(),
+            token: random_token()?,
             caller,
             sampler,
         })

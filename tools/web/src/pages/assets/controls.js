@@ -1,6 +1,7 @@
 // Buttons, dialogs, filters, confirmations and rows that are links.
 
 import { toggleRecord } from "./details.js";
+import { remember } from "./forms.js";
 import { refresh } from "./live.js";
 
 const FILTER_DELAY_MS = 120;
@@ -97,7 +98,7 @@ for (const form of document.forms) {
     new FormData(form).forEach((value, name) => value !== "" && url.searchParams.append(name, String(value)));
     clearTimeout(timer);
     timer = setTimeout(() => {
-      history.replaceState(null, "", url);
+      remember({}, url);
       void refresh();
     }, FILTER_DELAY_MS);
   });

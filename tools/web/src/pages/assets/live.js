@@ -4,6 +4,9 @@
 const INTERVAL_MS = 2000;
 const DEADLINE_MS = 10000;
 
+/** The result of a form updates only its head and the sidebar, from this address. */
+const headSource = document.querySelector("main")?.dataset.url;
+
 /** The request under way. A newer request cancels it. @type {AbortController | null} */
 let pending = null;
 let updatedAt = new Date();
@@ -14,7 +17,7 @@ export async function refresh() {
   const own = (pending = new AbortController());
   try {
     const signal = AbortSignal.any([own.signal, AbortSignal.timeout(DEADLINE_MS)]);
-    const response = await fetch(location.href, { headers: { "Thalweg-Refresh": "1" }, signal });
+    const response = await fetch(headSource ?? location.href, { headers: { "Thalweg-Refresh": "1" }, signal });
     if (response.redirected && new URL(response.url).pathname.endsWith("/login")) {
       location.assign(response.url);
       return;
@@ -47,6 +50,7 @@ function announce(text) {
 function update(page) {
   const focused = document.activeElement;
   for (const element of document.querySelectorAll("[data-live]:not([data-live] *)")) {
+    if (headSource && !element.closest("header.head, aside.sidebar")) continue;
     const fresh = page.getElementById(element.id);
     if (fresh) morph(element, fresh);
   }

@@ -2,6 +2,8 @@
 //
 // The server renders every record and escapes its text. This script only moves finished rows into the table.
 
+import { remember, TOKEN_FIELD } from "./forms.js";
+
 const LIVE_ROWS_MAX = 500;
 const TYPING_PAUSE_MS = 150;
 const RECONNECT_PAUSE_MS = 2000;
@@ -23,9 +25,10 @@ function fragment(html) {
   return child(page, "template", HTMLTemplateElement).content;
 }
 
-/** @param {HTMLFormElement} form */
+/** Without the token, which would make the server keep the response. @param {HTMLFormElement} form */
 function fieldsOf(form) {
-  return new URLSearchParams([...new FormData(form)].map(([name, value]) => [name, String(value)]));
+  const fields = [...new FormData(form)].filter(([name]) => name !== TOKEN_FIELD);
+  return new URLSearchParams(fields.map(([name, value]) => [name, String(value)]));
 }
 
 /** @param {Element} row */
@@ -102,7 +105,7 @@ class RecordTable {
   #remember() {
     this.#searched = fieldsOf(this.#form);
     const filled = [...this.#searched].filter(([, value]) => value !== "");
-    history.replaceState({ searched: true }, "", `?${new URLSearchParams(filled)}`);
+    remember({ searched: true }, `?${new URLSearchParams(filled)}`);
   }
 
   #searchAgain() {

@@ -59,6 +59,16 @@ pub(crate) struct Sidebar<'a> {
     pub(crate) is_read_only: bool,
 }
 
+/// The elements with `data-live` that the script keeps up to date.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Updates {
+    /// All of them, from the page's own address.
+    All,
+    /// Those of the head and the sidebar, from the current tab if there is one. For an error, and
+    /// for the result of a form.
+    HeadOnly,
+}
+
 /// The head of a page.
 #[derive(Debug)]
 pub(crate) struct PageHead {
@@ -68,13 +78,22 @@ pub(crate) struct PageHead {
     summary: Option<Html>,
     actions: Option<Html>,
     tabs: Vec<Html>,
+    current_tab: Option<String>,
 }
 
 impl PageHead {
     pub(crate) fn new(section: impl Into<Option<Section>>, title: &str) -> Self {
         let section = section.into();
         let title = title.to_owned();
-        Self { section, title, crumbs: Vec::new(), summary: None, actions: None, tabs: Vec::new() }
+        Self {
+            section,
+            title,
+            crumbs: Vec::new(),
+            summary: None,
+            actions: None,
+            tabs: Vec::new(),
+            current_tab: None,
+        }
     }
 
     /// Adds a link to a parent page, outermost first.
@@ -93,6 +112,9 @@ impl PageHead {
     }
 
     pub(crate) fn tab(mut self, label: &str, href: &str, is_current: bool) -> Self {
+        if is_current {
+            self.current_tab = Some(href.to_owned());
+        }
         self.tabs.push(html! {
             a id={ "tab-" (label.to_lowercase().replace(' ', "-")) } href=(href) aria-current=[is_current.then_some("page")] {
                 (label)
@@ -101,13 +123,17 @@ impl PageHead {
         self
     }
 
-    /// The whole document. `is_live` lets the script fetch its URL again, to update the elements
-    /// with `data-live`.
-    pub(crate) fn render(self, sidebar: &Sidebar<'_>, is_live: bool, body: &Html) -> Html {
+    /// The whole document.
+    pub(crate) fn render(self, sidebar: &Sidebar<'_>, updates: Updates, body: &Html) -> Html {
+        let head_source = match updates {
+            Updates::All => None,
+            Updates::HeadOnly => self.current_tab.as_deref(),
+        };
+        let is_live = matches!(updates, Updates::All) || head_source.is_some();
         let content = html! {
             a.skip href="#main" { "Skip to the content" }
             (self.sidebar(sidebar))
-            main #main data-refresh[is_live] {
+            main #main data-refresh[is_live] data-url=[head_source] {
                 div #offline role="status" hidden {}
                 (self.head())
                 (body)

@@ -20,7 +20,7 @@ pub(crate) use chart::{chart, sparkline};
 pub(crate) use figure::{Figure, stats};
 pub(crate) use health::{group_state, problem, strip, topic_health, topic_marks, topic_tone};
 pub(crate) use icon::{Icon, icon, logo};
-pub(crate) use layout::{PageHead, Section, Sidebar, document};
+pub(crate) use layout::{PageHead, Section, Sidebar, Updates, document};
 pub(crate) use listing::{FilterAndOrder, Paging};
 pub(crate) use parts::{Tone, badge, command_line, empty, link, meter, notice, section, verdict};
 pub(crate) use settings::{SettingRow, settings_table};
