@@ -236,6 +236,7 @@ impl Group {
             epoch: self.epoch(),
             direct_time: self.direct_time(wall),
             unused_since: self.unused_since(wall),
+            was_loaded: self.figures.was_loaded,
             unread: self.unread_partitions().filter(|it| !topics.is_mirror(it.topic)).collect(),
         }
     }

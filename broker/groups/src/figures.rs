@@ -1,5 +1,6 @@
 //! Counters of one group since its shard was loaded.
 
+use std::cmp::Ordering;
 use std::time::Duration;
 
 use thalweg_protocol::TimestampMs;
@@ -9,8 +10,9 @@ use thalweg_runtime::Monotonic;
 const INTERVALS: usize = 6;
 const INTERVAL_MS: u128 = 10_000;
 
-/// Up to this number of native commits without a member are taken for a reset and its undoing.
-const RESETS_MAX: u8 = 2;
+/// Native commits without a member are taken for resets until more than this number of them have
+/// moved forward in a row. Only a reader keeps doing so.
+const FORWARD_RESETS_MAX: u8 = 2;
 
 /// Counters of one group. They restart when its shard is loaded.
 #[derive(Clone, Debug, Default)]
@@ -29,8 +31,11 @@ pub(crate) struct GroupCounters {
     recent: [u64; INTERVALS],
     /// The number of the newest interval.
     interval: u128,
-    /// The number of commits in a row that may have been resets.
-    possible_resets: u8,
+    /// The number of possible resets that have moved forward in a row; `None` if the last commit
+    /// was certainly a reader's.
+    forward_resets: Option<u8>,
+    /// Whether the group is older than these counters.
+    pub(crate) was_loaded: bool,
     /// The time at which a queue last finished a job.
     pub(crate) finish_time: Option<TimestampMs>,
     /// The time at which a queue last delivered or finished a job.
@@ -38,9 +43,10 @@ pub(crate) struct GroupCounters {
 }
 
 impl GroupCounters {
-    /// Starts counting at `now`.
+    /// Starts counting at `now`, for a group that was loaded with its shard.
     pub(crate) const fn begin(&mut self, now: Monotonic) {
         self.since = now;
+        self.was_loaded = true;
     }
 
     /// Sets the number of partitions without an owner.
@@ -60,15 +66,24 @@ impl GroupCounters {
         self.progressed(count, now);
     }
 
-    /// Notes a request that has committed offsets.
-    pub(crate) const fn note_commit(&mut self, may_be_reset: bool) {
-        self.possible_resets =
-            if may_be_reset { self.possible_resets.saturating_add(1) } else { 0 };
+    /// Notes a request that has committed offsets, and that only a reader sends.
+    pub(crate) const fn note_reader(&mut self) {
+        self.forward_resets = None;
+    }
+
+    /// Notes a native commit without a member. `direction` compares its offsets with the former.
+    pub(crate) fn note_possible_reset(&mut self, direction: Ordering) {
+        let earlier = self.forward_resets.unwrap_or(0);
+        self.forward_resets = Some(match direction {
+            Ordering::Less => 0,
+            Ordering::Equal => earlier,
+            Ordering::Greater => earlier.saturating_add(1),
+        });
     }
 
     /// Whether the last commit is more likely an operator's than a reader's.
     pub(crate) fn was_reset(&self) -> bool {
-        (1..=RESETS_MAX).contains(&self.possible_resets)
+        self.forward_resets.is_some_and(|count| count <= FORWARD_RESETS_MAX)
     }
 
     /// Counts commits only for [`Self::commits_per_minute`].

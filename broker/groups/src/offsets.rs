@@ -3,6 +3,7 @@
 //! Commits in Thalweg's own protocol are [strict](Commit::is_strict). An *empty entry* only notes
 //! that the group reads a partition, in which it has committed nothing.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -37,6 +38,8 @@ pub(crate) fn commit(
 ) -> Result<Each<()>, GroupError> {
     let each = check_commit(groups, context, commit, false)?;
     let wall = context.wall;
+    let may_be_reset = commit.is_strict && commit.member.is_empty();
+    let reset = may_be_reset.then(|| direction(groups, commit));
     let mut name = None;
     let accepted = commit.items.iter().zip(&each).filter(|(_, (_, checked))| checked.is_ok());
     for (item, _) in accepted {
@@ -46,9 +49,22 @@ pub(crate) fn commit(
         groups.write_pending(name, item.partition, Vec::new());
     }
     if let Some(group) = name.and_then(|name| groups.table.get_mut(&name)) {
-        group.figures.note_commit(commit.is_strict && commit.member.is_empty());
+        match reset {
+            Some(direction) => group.figures.note_possible_reset(direction),
+            None => group.figures.note_reader(),
+        }
     }
     Ok(each)
+}
+
+/// `Less` if a commit moves any offset back, or else `Greater` if it moves or adds any offset.
+fn direction(groups: &Groups, commit: &Commit) -> Ordering {
+    let group = groups.table.get(commit.group.as_str());
+    let moves = commit.items.iter().map(|item| {
+        let former = group.and_then(|group| group.offsets.get(&item.partition));
+        Some(item.offset).cmp(&former.map(|former| former.offset))
+    });
+    moves.filter(|direction| direction.is_ne()).min().unwrap_or(Ordering::Equal)
 }
 
 /// Checks the client and each offset of a commit.

@@ -142,7 +142,7 @@ fn resolve_pending(
         let offset = CommittedOffset { commit_time: context.wall, ..own.offset };
         groups.write_offset(&group, topic_partition, offset, context);
         if let Some(group) = groups.table.get_mut(&group) {
-            group.figures.note_commit(false);
+            group.figures.note_reader();
         }
         // Older entries must not overwrite this offset if their transactions commit later.
         list.drain(..index);

@@ -17,6 +17,9 @@ use super::usual::UsualLength;
 /// The longest commit interval that counts before it has recurred. It may be an incident.
 const FIRST_INTERVAL_MAX: Duration = Duration::from_hours(1);
 
+/// The longest commit interval that a group may have had before its shard was loaded.
+const FORGOTTEN_INTERVAL_MAX: Duration = Duration::from_mins(15);
+
 /// Covers the time between two observations, and a commit that is a little late.
 const SLACK: Duration = Duration::from_secs(10);
 
@@ -224,6 +227,11 @@ impl GroupWatch {
     pub fn report(&self, seen: &GroupObservation<'_>) -> DescribedProgress {
         let limits = self.limits(seen);
         let has_offsets = seen.has_offsets();
+        let may_commit_rarely = seen.readers.was_loaded
+            && limits.interval.is_none()
+            && !seen.is_queue()
+            && seen.commit_age().is_some_and(|age| age <= FORGOTTEN_INTERVAL_MAX);
+        let may_be_stuck = has_offsets && !may_commit_rarely;
         let mut uncommitted_records = 0;
         let mut partitions = Vec::new();
         for partition in seen.partitions {
@@ -244,7 +252,7 @@ impl GroupWatch {
                 }
                 Some(_) => Some(watch.least_delay(seen.now)),
             };
-            let stuck = self.stuck_for(watch, partition, seen, limits).filter(|_| has_offsets);
+            let stuck = self.stuck_for(watch, partition, seen, limits).filter(|_| may_be_stuck);
             partitions.push(DescribedPartitionProgress {
                 topic: partition.partition.topic,
                 partition: partition.partition.partition,
@@ -336,6 +344,20 @@ mod tests {
                 (readers.clone(), vec![observed(0, second.into(), 5_000), observed(1, 4, 10)])
             });
             assert_eq!(report.partitions[1].stuck_ms.is_some(), is_stuck, "{second_owner}");
+        }
+    }
+
+    #[test]
+    fn loaded_group_is_stuck_only_after_a_long_silence() {
+        let old = TimestampMs::new(-3_600_000);
+        let cases = [(false, None, true), (true, None, false), (true, Some(old), true)];
+        for (was_loaded, commit_time, is_stuck) in cases {
+            let members = vec!["a".into()];
+            let readers = GroupReaders { members, was_loaded, ..GroupReaders::NONE };
+            let mut partition = observed(0, 4, 10);
+            partition.commit_time = commit_time.unwrap_or(partition.commit_time);
+            let report = report_after(|_| (readers.clone(), vec![partition]));
+            assert_eq!(report.partitions[0].stuck_ms.is_some(), is_stuck, "{commit_time:?}");
         }
     }
 

@@ -21,6 +21,8 @@ pub struct GroupReaders {
     pub direct_time: Option<TimestampMs>,
     /// The time of the last member or commit; `None` while the group has members.
     pub unused_since: Option<TimestampMs>,
+    /// Whether the group was loaded with its shard, so that it may have had habits before.
+    pub was_loaded: bool,
     /// The partitions without a commit in which a member begins at the log start.
     pub unread: BTreeSet<TopicPartition>,
 }
@@ -33,6 +35,7 @@ impl GroupReaders {
         epoch: GroupEpoch::new(0),
         direct_time: None,
         unused_since: None,
+        was_loaded: false,
         unread: BTreeSet::new(),
     };
 }
@@ -72,6 +75,11 @@ impl GroupObservation<'_> {
 
     pub(super) fn age(&self, time: TimestampMs) -> Duration {
         Duration::from_millis(self.wall.since(time).max(0).unsigned_abs())
+    }
+
+    /// The time since the last commit in any partition.
+    pub(super) fn commit_age(&self) -> Option<Duration> {
+        self.partitions.iter().map(|it| it.commit_time).max().map(|time| self.age(time))
     }
 
     pub(super) fn direct_age(&self) -> Option<Duration> {
