@@ -202,7 +202,9 @@ impl RaftLogStorage<Types> for RaftLog {
         let entries = entries.into_iter().inspect(|entry| {
             let names_voters = matches!(entry.payload, EntryPayload::Membership(_));
             if planted(Defect::RaftPanics) {
-                assert!(!names_voters, "a planted defect");
+                // Only the leader: a lagging follower may be storing an earlier change just now.
+                let leads = self.vote().is_some_and(|vote| vote.leader_id.voted_for == self.voter);
+                assert!(!(names_voters && leads), "a planted defect");
             }
         });
         let items = entries.map(LogContentChange::Entry).collect();
