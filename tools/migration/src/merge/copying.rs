@@ -17,6 +17,9 @@ use super::pair::{MergeStage, MergedLog, MergedPair, end_of};
 /// The bytes of a batch with its offset and its leader epoch, in which a copy differs.
 const HEAD_BYTES: usize = 16;
 
+/// The length of the first range in which a retry's records are searched. Further ranges double.
+const FIRST_SEARCH_OFFSETS: i64 = 1_000;
+
 /// The numbers of records that the partitions of a merge have handled.
 #[derive(Debug, Default)]
 pub(super) struct RecordCounts {
@@ -99,18 +102,56 @@ impl<'a> PartitionCopy<'a> {
     /// Reads the copies of these batches back, and compares them.
     async fn verify(&self, originals: &[Batch], own_end: Offset) -> Result<(), Failure> {
         let mut copies = Vec::new();
+        let mut retries = Vec::new();
         for original in originals.iter().filter(|batch| batch.header.record_count > 0) {
             let offset = own_end.plus(original.header.base_offset.get());
             if offset >= end_of(&copies) {
                 copies = self.older.read(offset).await?;
             }
             let copy = &copies[copies.partition_point(|copy| copy.header.next_offset() <= offset)];
-            if !is_copy(original, copy, own_end).map_err(|error| self.older.unreadable(error))? {
-                let finding = Finding::new(merge::COPY_DIFFERS, self.pair.subject(self.partition));
-                return Err(self.pair.refusal([finding]));
+            // The leader keeps only the header of a retry.
+            let header_only = without_records(&original.header).1;
+            if original.header.is_idempotent() && has_body(copy, &header_only, offset) {
+                retries.push(original);
+            } else if !is_copy(original, copy, own_end).map_err(|it| self.older.unreadable(it))? {
+                return Err(self.differs());
             }
         }
-        Ok(())
+        self.verify_retries(retries, own_end).await
+    }
+
+    /// Finds the records of each retry among the deleted topic's own records, so that they are not
+    /// dropped on the leader's word alone. The search begins at the end, where they usually are.
+    async fn verify_retries(
+        &self,
+        mut retries: Vec<&Batch>,
+        own_end: Offset,
+    ) -> Result<(), Failure> {
+        if retries.is_empty() {
+            return Ok(());
+        }
+        let log_start = self.older.describe().await?.log_start;
+        let mut end = own_end;
+        while end > log_start {
+            let start = end.plus(-own_end.since(end).max(FIRST_SEARCH_OFFSETS)).max(log_start);
+            let mut next = start;
+            while next < end {
+                let stored = self.older.read(next).await?;
+                for first in stored.iter().filter(|batch| batch.header.base_offset < own_end) {
+                    retries.retain(|retry| !is_retry_of(retry, first).unwrap_or(false));
+                }
+                if retries.is_empty() {
+                    return Ok(());
+                }
+                next = end_of(&stored);
+            }
+            end = start;
+        }
+        Err(self.differs())
+    }
+
+    fn differs(&self) -> Failure {
+        self.pair.refusal([Finding::new(merge::COPY_DIFFERS, self.pair.subject(self.partition))])
     }
 
     fn refused(&self, error: AdminError) -> Failure {
@@ -133,23 +174,57 @@ fn moved(batches: &[Batch], own_end: Offset) -> Bytes {
     copies.freeze()
 }
 
+/// Whether the copy begins at `offset`, and otherwise has the bytes of `batch`.
+fn has_body(copy: &Batch, batch: &[u8], offset: Offset) -> bool {
+    copy.header.base_offset == offset && copy.bytes()[HEAD_BYTES..] == batch[HEAD_BYTES..]
+}
+
+/// Whether `first` has the producer, the sequence and each record of `retry`. Their times may
+/// differ, because either topic may set them.
+fn is_retry_of(retry: &Batch, first: &Batch) -> Result<bool, BatchError> {
+    let identity =
+        |it: &Batch| (it.header.producer, it.header.producer_epoch, it.header.base_sequence);
+    if identity(retry) != identity(first) {
+        return Ok(false);
+    }
+    let shift = first.header.base_offset.since(retry.header.base_offset);
+    has_records(retry, first, shift, Times::Ignored)
+}
+
 /// Whether the copy has each record of the original, which may have been compacted since.
 fn is_copy(original: &Batch, copy: &Batch, own_end: Offset) -> Result<bool, BatchError> {
-    let has_offset = copy.header.base_offset == own_end.plus(original.header.base_offset.get());
-    let has_body = |batch: &[u8]| has_offset && copy.bytes()[HEAD_BYTES..] == batch[HEAD_BYTES..];
-    // The leader keeps only the header of a retry, once it has found the records in its own log.
-    let is_retry =
-        original.header.is_idempotent() && has_body(&without_records(&original.header).1);
-    if is_retry || has_body(original.bytes()) {
+    if has_body(copy, original.bytes(), own_end.plus(original.header.base_offset.get())) {
         return Ok(true);
     }
+    has_records(original, copy, own_end.get(), Times::Compared)
+}
+
+#[derive(Clone, Copy)]
+enum Times {
+    Compared,
+    Ignored,
+}
+
+/// Whether `copy` has each record of `original`, at an offset that is higher by `shift`.
+fn has_records(
+    original: &Batch,
+    copy: &Batch,
+    shift: i64,
+    times: Times,
+) -> Result<bool, BatchError> {
     let originals = original.records()?;
     let copies = copy.records()?;
     let mut copies = copies.iter();
     for record in &originals {
         let record = record?;
-        let expected = RecordRef { offset: own_end.plus(record.offset.get()), ..record };
-        if !copies.any(|copy| copy.is_ok_and(|copy| copy == expected)) {
+        let is_equal = |copy: RecordRef<'_>| {
+            let timestamp = match times {
+                Times::Compared => record.timestamp,
+                Times::Ignored => copy.timestamp,
+            };
+            copy == RecordRef { offset: record.offset.plus(shift), timestamp, ..record }
+        };
+        if !copies.any(|copy| copy.is_ok_and(is_equal)) {
             return Ok(false);
         }
     }

@@ -8,7 +8,7 @@ use thalweg_client::{
 };
 use thalweg_harness::until;
 use thalweg_operations::trash;
-use thalweg_protocol::batch::{BatchBuilder, Compression};
+use thalweg_protocol::batch::{BatchBuilder, Compression, without_records};
 use thalweg_protocol::native::MergeStep;
 use thalweg_protocol::{Offset, PartitionIndex};
 use thalweg_test::internal::cluster::{Cluster, voters_until};
@@ -146,6 +146,28 @@ async fn wrong_copy_leaves_the_newer_topic_in_place() {
     log.append(Offset::ZERO, batch_of("wrong"), Offset::new(1)).await.unwrap();
     assert_says(&merge.run().await.unwrap_err().into_text(), merge::COPY_DIFFERS);
     accident.assert_values("right").await;
+}
+
+/// A leader claims that the deleted topic has these records already.
+#[tokio::test]
+async fn emptied_copy_without_a_first_attempt_is_refused() {
+    let mut accident = Accident::start(1, &[]).await;
+    accident.send("older").await;
+    accident.replace_topic().await;
+    accident.send("newer").await;
+    let entry = accident.entry().await;
+    let merge = Merge::new(&accident.admin, &entry, &drop).await.unwrap();
+    merge.pair.step(MergeStep::Begin, 0).await.unwrap();
+    let partition = PartitionIndex::new(0);
+    let batches = merge.pair.log(merge.pair.newer, partition).read(Offset::ZERO).await.unwrap();
+    let mut header = batches[0].header;
+    assert!(header.is_idempotent());
+    header.base_offset = Offset::new(1);
+    let emptied = bytes::Bytes::copy_from_slice(&without_records(&header).1);
+    let older = merge.pair.log(entry.id, partition);
+    older.append(Offset::new(1), emptied, Offset::new(2)).await.unwrap();
+    assert_says(&merge.run().await.unwrap_err().into_text(), merge::COPY_DIFFERS);
+    accident.assert_values("newer").await;
 }
 
 fn batch_of(value: &str) -> bytes::Bytes {
