@@ -54,6 +54,7 @@ impl LoginPolicy {
             logins: self.logins,
             is_encrypted: channel.is_encrypted || self.is_within_process,
             is_confidential: channel.is_encrypted || self.allows_cleartext,
+            is_within_process: self.is_within_process,
             certificate_user: channel.certificate_user.clone(),
         }
     }

@@ -94,10 +94,11 @@ impl Authenticator {
     /// Counts a connection for its user, unless the user's quota is reached.
     pub fn count_connection(
         &self,
+        login_context: &LoginContext,
         session: &LoginSession,
         image: &Image,
     ) -> Result<UserConnection, TooManyConnections> {
-        self.connections.open(&session.principal, image)
+        self.connections.open(&session.principal, login_context, image)
     }
 
     /// Waits until the password of `session` no longer works, and meanwhile notes in the session

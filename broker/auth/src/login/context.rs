@@ -28,6 +28,8 @@ pub struct LoginContext {
     /// Whether secrets may travel: with TLS, on a loopback listener, or by
     /// `access.allow_cleartext`.
     pub is_confidential: bool,
+    /// Whether it is this broker's own client, which acts for a caller of the HTTP API.
+    pub is_within_process: bool,
     /// The name in its verified certificate.
     pub certificate_user: Option<String>,
 }

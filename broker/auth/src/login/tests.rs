@@ -34,6 +34,7 @@ fn login_context(logins: &[LoginMethod]) -> LoginContext {
         logins: logins.iter().copied().collect::<Logins>(),
         is_encrypted: true,
         is_confidential: true,
+        is_within_process: false,
         certificate_user: None,
     }
 }

@@ -299,7 +299,8 @@ impl Login {
         }
         let authenticator = Arc::clone(&self.services.auth.authenticator);
         let has_quotas = self.services.config.manages_access();
-        let count = || authenticator.count_connection(&session, &self.services.metadata.image());
+        let image = self.services.metadata.image();
+        let count = || authenticator.count_connection(&self.context, &session, &image);
         let counted = has_quotas.then(count).transpose()?;
         let listed = self.services.auth.status.connected(self.context.key(&session));
         self.user = Some(User { session: session.clone(), _counted: counted, _listed: listed });
