@@ -12,9 +12,9 @@ mod frontend;
 mod server;
 
 pub use server::{
-    Broker, CopiedMetadata, HttpApi, HttpCaller, HttpPort, HttpRefusal, HttpRoutes, HttpUser,
-    NewCluster, RecoverError, Restoration, RestoreError, RestoredLog, RestoringLog, Retirement,
-    SecretError, StartError, StoppedBroker, TlsError,
+    Broker, CopiedMetadata, HttpApi, HttpCaller, HttpLogin, HttpPort, HttpRefusal, HttpRoutes,
+    HttpUser, NewCluster, RecoverError, Restoration, RestoreError, RestoredLog, RestoringLog,
+    Retirement, SecretError, StartError, StoppedBroker, TlsError,
 };
 pub use thalweg_runtime::transport::PeerError;
 pub use thalweg_service::api::{AppendQueue, ClientMeter};

@@ -99,6 +99,24 @@ impl Rights {
         !self.is_restricted() || self.is_granted(image, operation, resource)
     }
 
+    /// Whether the caller may carry out the operation on at least one resource of a kind, which need
+    /// not exist. Audits nothing.
+    pub fn allows_on_any(&self, image: &Image, operation: Operation, kind: ResourceKind) -> bool {
+        let user = self.identity.subject();
+        let comes_from_cluster = kind == ResourceKind::Topic
+            && matches!(operation, Operation::Create | Operation::Delete)
+            && self.acls_allow(image, operation, Resource::Cluster);
+        let acl = image.access().acls().allowing_any(user, self.identity.address, operation, kind);
+        !self.is_restricted() || comes_from_cluster || acl.is_some()
+    }
+
+    /// Whether [`require_for_access`](Self::require_for_access) passes. Audits nothing.
+    pub fn allows_for_access(&self, image: &Image, operation: Operation) -> bool {
+        let has_login = self.identity.principal != Principal::Anonymous;
+        let has_right = self.is_super_user || self.acls_allow(image, operation, Resource::Cluster);
+        self.authorizer.lets_anybody_manage_access || (has_login && has_right)
+    }
+
     /// Checks an operation of the named request. Audits a denial, and an allowed administrative
     /// change.
     pub fn require(
@@ -128,10 +146,7 @@ impl Rights {
         operation: Operation,
     ) -> Result<(), Denied> {
         let resource = Resource::Cluster;
-        let has_login = self.identity.principal != Principal::Anonymous;
-        if self.authorizer.lets_anybody_manage_access
-            || (has_login && (self.is_super_user || self.acls_allow(image, operation, resource)))
-        {
+        if self.allows_for_access(image, operation) {
             return self.conclude(true, request, operation, resource);
         }
         Err(self.deny(request, operation, resource))

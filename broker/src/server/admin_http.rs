@@ -36,7 +36,7 @@ pub(super) use self::access::HttpAccess;
 pub use self::access::HttpRefusal;
 use self::access::{WithoutReasons, check_access};
 use self::api::{Api, pass_to_api};
-pub use self::caller::{HttpCaller, HttpUser};
+pub use self::caller::{HttpCaller, HttpLogin, HttpUser};
 use self::encryption::require_tls;
 use self::guarded::{Guarded, HttpPeer, protect_slot};
 use self::registry_errors::as_registry_errors;

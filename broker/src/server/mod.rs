@@ -49,7 +49,7 @@ mod stop;
 mod tls;
 mod waiting_consumers;
 
-pub use admin_http::{HttpCaller, HttpRefusal, HttpUser};
+pub use admin_http::{HttpCaller, HttpLogin, HttpRefusal, HttpUser};
 pub use http_api::{HttpApi, HttpPort};
 pub use offline::recover::{CopiedMetadata, NewCluster, RecoverError, StoppedBroker};
 pub use offline::restore::{Restoration, RestoreError, RestoredLog, RestoringLog};

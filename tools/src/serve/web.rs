@@ -14,17 +14,18 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::middleware::map_request;
 use futures_util::future::BoxFuture;
-use thalweg_auth::HttpCredentials;
-use thalweg_broker::{HttpApi, HttpCaller, HttpPort, HttpRefusal};
+use thalweg_auth::{HttpCredentials, Resource, Rights};
+use thalweg_broker::{HttpApi, HttpCaller, HttpLogin, HttpPort, HttpRefusal};
 use thalweg_client::{Client, ClientBuilder, PasswordMechanism};
+use thalweg_cluster::Image;
 use thalweg_config::{AccessMode, Address, BrokerConfig, HttpApiMode, TlsMode};
 use thalweg_operations::clients::HTTP_CLIENT_ID;
 use thalweg_operations::failure::Failure;
-use thalweg_protocol::access::ScramHash;
+use thalweg_protocol::access::{Operation, ResourceKind, ScramHash};
 use thalweg_registry_client::Decoder;
 use thalweg_web::{
-    Access, CheckedLogin, HttpConnection, HttpError, Logins, Options, PathPrefix,
-    RequestCredentials, Waits,
+    Access, AclResource, CallerRights, CheckedLogin, HttpConnection, HttpError, Logins, Options,
+    PathPrefix, RequestCredentials, Waits,
 };
 
 use super::{commands, provider};
@@ -139,9 +140,17 @@ impl Logins for BrokerLogins {
             RequestCredentials::Token(token) => HttpCredentials::Token(token),
         });
         Box::pin(async move {
-            let Some(user) = self.caller.log_in(authorization).await.map_err(to_error)? else {
+            let HttpLogin { user, rights, image } =
+                self.caller.log_in(authorization).await.map_err(to_error)?;
+            let rights = Arc::new(BrokerRights { rights, image });
+            let Some(user) = user else {
                 let client = self.clients.anonymous.clone();
-                return Ok(CheckedLogin { user: None, client, password_options: Vec::new() });
+                return Ok(CheckedLogin {
+                    user: None,
+                    client,
+                    password_options: Vec::new(),
+                    rights,
+                });
             };
             let mechanism = match user.hash {
                 ScramHash::Sha256 => PasswordMechanism::ScramSha256,
@@ -150,8 +159,31 @@ impl Logins for BrokerLogins {
             let client = self.clients.logged_in.clone().mechanism(mechanism);
             let admin_password_file = self.clients.admin_password_file.as_deref();
             let password_options = commands::login(&user.name, user.hash, admin_password_file);
-            Ok(CheckedLogin { user: Some(user.name), client, password_options })
+            Ok(CheckedLogin { user: Some(user.name), client, password_options, rights })
         })
+    }
+
+    fn certificate_user(&self) -> Option<&str> {
+        self.caller.certificate_user()
+    }
+}
+
+struct BrokerRights {
+    rights: Rights,
+    image: Arc<Image>,
+}
+
+impl CallerRights for BrokerRights {
+    fn allows(&self, operation: Operation, resource: AclResource<'_>) -> bool {
+        let Self { rights, image } = self;
+        match resource {
+            AclResource::Cluster => rights.allows(image, operation, Resource::Cluster),
+            AclResource::Access => rights.allows_for_access(image, operation),
+            AclResource::Topic(name) => rights.allows(image, operation, Resource::Topic(name)),
+            AclResource::AnyTopic => rights.allows_on_any(image, operation, ResourceKind::Topic),
+            AclResource::Group(name) => rights.allows(image, operation, Resource::Group(name)),
+            AclResource::AnyGroup => rights.allows_on_any(image, operation, ResourceKind::Group),
+        }
     }
 }
 

@@ -30,6 +30,7 @@
 //! - `origin.rs`, `changes.rs`: refusing foreign hosts and pages; refusing and logging changes
 //! - `prefix.rs`: the path below which a proxy serves everything
 //! - `caller/`: credentials, sessions, and a cached client for each login
+//! - `rights.rs`: the rights by which pages choose their forms
 //! - `provider/`: a login at an OIDC provider, and the renewal of its token
 //! - `extract/`: paths, queries and bodies, with their limits and error messages
 //! - `forms/`: making each form of the console act once, and keeping its result
@@ -54,6 +55,7 @@ mod pages;
 mod prefix;
 mod provider;
 mod registry;
+mod rights;
 mod route;
 mod router;
 mod turns;
@@ -65,4 +67,5 @@ pub use options::{
     Access, CheckedLogin, CommandOptions, HttpConnection, Logins, Options, Provider, Waits,
 };
 pub use prefix::PathPrefix;
+pub use rights::{AclResource, CallerRights};
 pub use router::{registry_router, router};

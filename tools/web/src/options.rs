@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use crate::credentials::RequestCredentials;
 use crate::error::HttpError;
 use crate::prefix::PathPrefix;
+use crate::rights::CallerRights;
 
 pub struct Options {
     pub access: Access,
@@ -80,6 +81,9 @@ pub trait Logins: Send + Sync {
         &self,
         credentials: Option<RequestCredentials>,
     ) -> BoxFuture<'_, Result<CheckedLogin, HttpError>>;
+
+    /// The name in the connection's client certificate, which is no login for these routes.
+    fn certificate_user(&self) -> Option<&str>;
 }
 
 /// Reaches an OIDC provider as the console's client. An error with the status 401 is the provider's
@@ -110,4 +114,5 @@ pub struct CheckedLogin {
     pub client: ClientBuilder,
     /// The words with which a command logs this user in with a password.
     pub password_options: Vec<String>,
+    pub rights: Arc<dyn CallerRights>,
 }

@@ -190,7 +190,7 @@ impl HttpRefusal {
     }
 }
 
-/// Replaces the texts that name the settings of Kafka's clients.
+/// Replaces the texts that name SASL, or the settings of Kafka's clients.
 impl From<LoginError> for HttpRefusal {
     fn from(error: LoginError) -> Self {
         match error {
@@ -201,7 +201,15 @@ impl From<LoginError> for HttpRefusal {
             ),
             LoginError::Mechanism { .. } => Self::new(
                 StatusCode::UNAUTHORIZED,
-                "this broker has no oidc.issuer and takes no tokens; use Basic",
+                "this broker has no oidc.issuer and takes no tokens; use a user name and a password",
+            ),
+            LoginError::Password => Self::new(
+                StatusCode::UNAUTHORIZED,
+                "wrong user name or password; an admin can set a new password",
+            ),
+            LoginError::Sasl(_) => Self::new(
+                StatusCode::UNAUTHORIZED,
+                "a login needs both a user name and a password, or else a token without spaces",
             ),
             // Without a challenge, which would make a browser ask for the password again.
             LoginError::Cleartext(_) => Self::new(

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use futures_util::future::BoxFuture;
-use thalweg_auth::{HttpCredentials, LoginContext, Principal};
+use thalweg_auth::{HttpCredentials, LoginContext, Principal, Rights};
 use thalweg_cluster::{AclSubject, Image};
 use thalweg_protocol::access::{AclFilter, ScramHash, WILDCARD};
 
@@ -23,6 +23,15 @@ pub struct HttpCaller {
     access: Arc<HttpAccess>,
     login_context: LoginContext,
     ticket: Arc<Ticket>,
+}
+
+/// A caller who is admitted.
+pub struct HttpLogin {
+    /// `None` for a caller who is admitted without credentials.
+    pub user: Option<HttpUser>,
+    pub rights: Rights,
+    /// The metadata at the time of the login, which has the ACLs for `rights`.
+    pub image: Arc<Image>,
 }
 
 /// A caller who has logged in.
@@ -46,27 +55,31 @@ impl HttpCaller {
         self.login_context.is_encrypted
     }
 
+    /// The name in the verified certificate of the connection.
+    pub fn certificate_user(&self) -> Option<&str> {
+        self.login_context.certificate_user.as_deref()
+    }
+
     /// Exchanges the permit of an admitted request for the permit of a worker that waits for jobs.
     /// The error says which limit was reached.
     pub fn begin_wait(&self) -> Result<(), String> {
         self.ticket.begin_wait()
     }
 
-    /// Checks the credentials, and takes the permit for the request. Returns `None` for a caller
-    /// who is admitted without a login.
+    /// Checks the credentials, and takes the permit for the request.
     ///
     /// Boxed, so that it is compiled once, and not for each caller.
     pub fn log_in(
         &self,
         authorization: Option<HttpCredentials>,
-    ) -> BoxFuture<'_, Result<Option<HttpUser>, HttpRefusal>> {
+    ) -> BoxFuture<'_, Result<HttpLogin, HttpRefusal>> {
         Box::pin(self.check_and_admit(authorization))
     }
 
     async fn check_and_admit(
         &self,
         authorization: Option<HttpCredentials>,
-    ) -> Result<Option<HttpUser>, HttpRefusal> {
+    ) -> Result<HttpLogin, HttpRefusal> {
         let starting =
             || HttpRefusal::new(StatusCode::SERVICE_UNAVAILABLE, "the broker is starting");
         let services = self.access.services().ok_or_else(starting)?;
@@ -103,7 +116,8 @@ impl HttpCaller {
             }
         });
         let hash = if lacks_sha_512 { ScramHash::Sha256 } else { ScramHash::Sha512 };
-        Ok((!is_anonymous).then(|| HttpUser { name: name.to_owned(), hash }))
+        let user = (!is_anonymous).then(|| HttpUser { name: name.to_owned(), hash });
+        Ok(HttpLogin { user, rights, image })
     }
 }
 

@@ -6,12 +6,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use axum::http::StatusCode;
 use futures_util::future::BoxFuture;
 use sha2::{Digest, Sha256};
+use thalweg_client::access::Operation;
 use thalweg_client::{Client, ClientBuilder, ConfigError};
 use thalweg_operations::read::RangeReader;
 use thalweg_registry_client::Decoder;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::HttpError;
+use crate::rights::{AclResource, CallerRights};
 
 /// Becomes ready, with the reason, when a stream has to end early.
 pub(crate) type Interruption = BoxFuture<'static, HttpError>;
@@ -34,6 +36,8 @@ pub(crate) struct Caller {
     state: Arc<State>,
     /// `None` if the request belongs to no session of the console.
     session_ended: Option<CancellationToken>,
+    /// As of this request. `None` if they are not known.
+    rights: Option<Arc<dyn CallerRights>>,
 }
 
 struct State {
@@ -64,11 +68,20 @@ impl Caller {
         let decoder = Decoder::of_cluster(client.admin());
         let cached = Mutex::default();
         let state = Arc::new(State { id, user, login_options, builder, client, decoder, cached });
-        Ok(Self { state, session_ended: None })
+        Ok(Self { state, session_ended: None, rights: None })
     }
 
     pub(super) fn in_session(self, session_ended: Option<CancellationToken>) -> Self {
         Self { session_ended, ..self }
+    }
+
+    pub(super) fn with_rights(self, rights: Arc<dyn CallerRights>) -> Self {
+        Self { rights: Some(rights), ..self }
+    }
+
+    /// Also true if the rights are not known.
+    pub(crate) fn has_right(&self, operation: Operation, resource: AclResource<'_>) -> bool {
+        self.rights.as_ref().is_none_or(|rights| rights.allows(operation, resource))
     }
 
     pub(crate) fn id(&self) -> CallerId {

@@ -193,7 +193,7 @@ impl Visitor {
         };
         let login = logins.check(credentials).await?;
         let id = proof.as_ref().map_or_default(Proof::caller_id);
-        self.web.callers().get_or_create(id, clock::now(), || {
+        let caller = self.web.callers().get_or_create(id, clock::now(), || {
             let Some(proof) = proof else {
                 return Ok(Caller::new(id, login.user, Vec::new(), login.client)?);
             };
@@ -204,7 +204,8 @@ impl Visitor {
                 ["--token-file", "/path/to/token"].map(str::to_owned).into()
             };
             Ok(Caller::new(id, login.user, options, proof.apply(login.client))?)
-        })
+        })?;
+        Ok(caller.with_rights(login.rights))
     }
 }
 

@@ -7,6 +7,7 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use maud::{Html, html};
 use thalweg_client::Client;
+use thalweg_client::access::Operation;
 use thalweg_operations::monitor::{Metric, Series};
 use thalweg_registry_client::{Decoder, Registry};
 
@@ -18,6 +19,7 @@ use crate::credentials::random_token;
 use crate::error::HttpError;
 use crate::forms::{ResultFooter, SentForm, with_token};
 use crate::options::CommandOptions;
+use crate::rights::AclResource;
 use crate::web::Web;
 
 /// The caller of a page, with the cluster as this caller may see it.
@@ -45,6 +47,12 @@ impl Viewer {
         let body = html! { (with_token(body, &self.token)) (self.footer.0) };
         let updates = if self.form.is_some() { Updates::HeadOnly } else { Updates::All };
         page.render(&self.sidebar(), updates, &body).into_response()
+    }
+
+    /// Whether to offer a change that needs this right: the user has the right, and the console is
+    /// not read-only.
+    pub(crate) fn may(&self, operation: Operation, resource: AclResource<'_>) -> bool {
+        self.may_change && self.caller.has_right(operation, resource)
     }
 
     /// The options with which a command reaches the same cluster, as the same user.
