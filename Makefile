@@ -20,10 +20,10 @@ ifdef THREADS
 export TOKIO_WORKER_THREADS := $(THREADS)
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test testcontainers-image testcontainers-test helm-check cross bench bench-all bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-defaults kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker connect diagnoses schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores
+.PHONY: help demo demo-cluster demo-console run test test-integration test-slow defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test testcontainers-image testcontainers-test helm-check cross bench bench-all bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-defaults kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker connect diagnoses schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores
 
 # The targets that a contributor needs, in the order in which `make help` begins with them.
-EVERYDAY := demo run test test-slow lint fix verify reference book bench
+EVERYDAY := demo run test test-integration test-slow lint fix verify reference book bench
 DESCRIBE = sed -E 's/:.*\#\# /\t/' | expand -t 22
 
 help:
@@ -51,8 +51,11 @@ run: ## run a broker on 127.0.0.1:9092 with its data in ./thalweg-data
 	@$(BUILD)
 	@target/debug/thalweg serve
 
-test: ## the quick tests, with a short form of each proof: kill, cluster, simulator, Kafka's protocol
-	@CARGO="$(CARGO)" scripts/run-tests.sh
+test: ## the unit tests, and a short proof of each guarantee: kills, power cuts, simulated clusters
+	@CARGO="$(CARGO)" scripts/run-tests.sh --short
+
+test-integration: ## the other quick tests: real clusters, Kafka's protocol, the client, the commands and the console
+	@CARGO="$(CARGO)" scripts/run-tests.sh --integration
 
 test-slow: ## the other tests: long proofs, and those that need root or another program; TESTS='power_cut chaos' selects some
 	@CARGO="$(CARGO)" scripts/slow-tests.sh $(TESTS)
@@ -61,7 +64,7 @@ defects: ## every planted defect must break its named guarantee, and its control
 	@CARGO="$(CARGO)" scripts/run-tests.sh defect
 	@CARGO="$(CARGO)" scripts/slow-tests.sh defect
 
-verify: test test-slow lint ## all tests, format, lints, docs; it only reads
+verify: test test-integration test-slow lint ## all tests, format, lints, docs; it only reads
 
 lint: ## format, lints and docs, without the tests
 	$(CARGO) fmt --all --check

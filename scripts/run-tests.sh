@@ -2,10 +2,22 @@
 # Runs the test programs of all packages side by side, and ends with the time that each took.
 # `cargo test` would run them in turn, and leave the cores idle while a program waits.
 #
-# The arguments go to each program, like those after `cargo test --`. Without arguments, the
-# examples in the docs run, too. Needs only a toolchain, and works with the Bash 3.2 of macOS.
+#     run-tests.sh --short          the unit tests, and a short proof of each guarantee
+#     run-tests.sh --integration    all other tests that are not ignored, and the docs' examples
+#     run-tests.sh ARGUMENT...      all programs, with these arguments of `cargo test --`
+#
+# Needs only a toolchain, and works with the Bash 3.2 of macOS.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+
+part=all
+case ${1:-} in --short | --integration) part=${1#--} && shift ;; esac
+
+# The short part: the targets that it builds, the programs that it runs as a whole, and its tests
+# of tools/tests/tools.rs.
+short_targets=(--lib --test storage --test sim --test tools)
+short_programs='^(.*:lib|broker/storage:storage|broker:sim)$'
+short_proofs='^(crash::|faults::(flipped|paused)::|cli::command_line::exports::)'
 
 # These programs only compute, and have no deadlines. They get the time that the others leave.
 computing='^(broker:sim|broker/(storage|groups|queues|registry):.*|protocol:.*|protocol/tls:keys|tools/support/tidy:.*)$'
@@ -42,8 +54,10 @@ cargo_test() { "${CARGO:-cargo}" test --workspace --all-features "$@"; }
 list_programs() {
     local manifest='"manifest_path":"([^"]*)/Cargo.toml"' target='"kind":\["([a-z]*)"[^}]*"name":"([^"]*)"'
     local executable='"profile":[^}]*"test":true.*"executable":"([^"]*)"' root folder kind name path
+    local options=(--no-run)
+    [ $part != short ] || options+=("${short_targets[@]}")
     root=$(pwd -P)
-    cargo_test --no-run --message-format json-render-diagnostics |
+    cargo_test "${options[@]}" --message-format json-render-diagnostics |
         sed -nE "s%.*$manifest.*$target.*$executable.*%\1|\2|\3|\4%p" | sort |
         while IFS='|' read -r folder kind name path; do
             [ "$kind" = test ] || name=$kind
@@ -53,17 +67,20 @@ list_programs() {
 
 list_tests() { "$1" --list | sed -n 's/: test$//p'; }
 
-# The suites of tools/tests/tools.rs would disturb each other in one process. Replaces the line of
-# that program with one for each suite, which has the suite as a third field.
+# in_part <pattern of the short part>: keeps the lines whose first field belongs to the chosen part.
+in_part() { awk -v part="$part" -v short="$1" 'part == "all" || ($1 ~ short) == (part == "short")'; }
+
+# Keeps the programs of the chosen part. The suites of tools/tests/tools.rs would disturb each other
+# in one process, so that program gets a line for each suite, with the suite as a third field.
 split_suites() {
     local name path suite
     while IFS=$'\t' read -r name path; do
         if [ "$name" = tools:tools ]; then
-            list_tests "$path" | cut -d : -f 1 | sort -u | while read -r suite; do
+            list_tests "$path" | in_part "$short_proofs" | cut -d : -f 1 | sort -u | while read -r suite; do
                 printf 'tools:%s\t%s\t%s\n' "$suite" "$path" "$suite"
             done
         else
-            printf '%s\t%s\n' "$name" "$path"
+            printf '%s\t%s\n' "$name" "$path" | in_part "$short_programs"
         fi
     done
 }
@@ -77,7 +94,7 @@ run_program() {
     if [ -n "$suite" ]; then
         while read -r other; do
             skips+=(--skip "$other")
-        done < <(list_tests "$path" | grep -v "^$suite::")
+        done < <(list_tests "$path" | grep -vxFf <(list_tests "$path" | in_part "$short_proofs" | grep "^$suite::"))
     fi
     file=$results/${name//\//-}
     {
@@ -121,12 +138,12 @@ if [ ! -s "$results/programs" ]; then
     echo "found no test program in Cargo's messages; adapt list_programs in $0" >&2
     exit 2
 fi
-[ $# != 0 ] || echo all:docs >>"$results/programs"
+[ $# != 0 ] || [ $part = short ] || echo all:docs >>"$results/programs"
 echo "Each program reports when it ends. Until then its output is in $results."
 
 SECONDS=0
-export results
-export -f cargo_test list_tests run_program
+export results part short_proofs
+export -f cargo_test in_part list_tests run_program
 # A pipeline runs both groups at once. A background job would ignore Ctrl-C, and so would its tests.
 {
     { programs_where 'name ~ computing' | run_programs 15 1 "$@" >&3; } | {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the tests that `make test` shows as ignored, and says which of them this machine cannot run. In CI, all must run.
+# Runs the tests that are marked as ignored, and says which of them this machine cannot run. In CI, all must run.
 #
 # The reason in `#[ignore = "…"]` decides: it is either "slow: …", or one of the needs in `lacks` below. Arguments select tests
 # by their names, as for `cargo test`.

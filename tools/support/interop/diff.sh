@@ -4,7 +4,7 @@
 #
 #   tools/support/interop/diff.sh             N=500 scripts, from SEED=1 on; their transcripts stay in target/kafka-diff
 #   tools/support/interop/diff.sh --replay    replays those transcripts again, without Kafka
-#   tools/support/interop/diff.sh --write     records the sample anew, which `make test` replays
+#   tools/support/interop/diff.sh --write     records the sample anew, which `make test-integration` replays
 #
 # BROKER_TESTS names a built test program of broker/tests, instead of a new build. Needs Java, Maven and Python 3.15.
 set -euo pipefail
