@@ -9,6 +9,7 @@ mod groups;
 pub mod html;
 mod jobs;
 mod listing;
+mod once;
 mod overview;
 pub mod problems;
 mod queues;
