@@ -33,6 +33,7 @@ mod export;
 mod history;
 mod idle_members;
 mod keys;
+mod last_errors;
 mod letter;
 mod memory;
 mod merge;

@@ -34,6 +34,7 @@ use crate::context::{LogFacts, QueueContext};
 use crate::effect::{QueuePartitionId, Read};
 use crate::entries::EntryState;
 use crate::history::DeadLetterHistory;
+use crate::last_errors::LastErrors;
 use crate::memory::{Memory, MemoryReservation};
 use crate::read_ahead::ReadAhead;
 use crate::request::{Delivery, RequestId};
@@ -63,6 +64,7 @@ pub(crate) struct QueuePartition {
     /// Both clocks at the last update.
     clocks: (Monotonic, TimestampMs),
     pub(crate) tally: QueueCounters,
+    last_errors: LastErrors,
     /// Spreads the back-offs, and makes the ids of saves.
     random: fastrand::Rng,
 
@@ -209,6 +211,7 @@ impl QueuePartition {
             claim: MemoryReservation::new(memory),
             clocks: (context.now, context.wall),
             tally: QueueCounters::default(),
+            last_errors: LastErrors::default(),
             random: fastrand::Rng::with_seed(seed),
             scan: ScanState { touched_end: scan.touched_end.min(end), ..scan },
             cache: BatchCache::default(),

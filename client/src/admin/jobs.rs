@@ -1,5 +1,6 @@
 //! The single jobs of a queue: lists, retries, skips and redrives.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -67,6 +68,9 @@ pub struct JobList {
     pub unscanned: u64,
     /// The jobs that block the most other jobs come first. The others follow by their time.
     pub jobs: Vec<UnfinishedJob>,
+    /// The errors of those jobs whose last attempt has failed, by offset. A leader remembers a
+    /// limited number of errors, and none from before its election.
+    pub errors: BTreeMap<Offset, String>,
 }
 
 /// One job in a [`JobList`].
@@ -204,6 +208,7 @@ impl Admin {
             matches: list.matches,
             unscanned: list.unscanned,
             jobs: list.jobs.iter().filter_map(UnfinishedJob::of).collect(),
+            errors: list.errors.into_iter().map(|error| (error.offset, error.message)).collect(),
         })
     }
 

@@ -175,7 +175,7 @@ apis! {
     /// Lists or changes the settings of a group.
     GroupSettings(GroupSettingsRequest) = 83, "group_settings", 0..=0;
     /// The locked, delayed and blocking jobs of a queue in a partition.
-    ListJobs(ListJobsRequest) = 84, "list_jobs", 0..=0;
+    ListJobs(ListJobsRequest) = 84, "list_jobs", 0..=1;
     /// Hastens, skips or redrives jobs of a queue.
     ChangeJobs(ChangeJobsRequest) = 85, "change_jobs", 0..=0;
     /// The unfinished jobs of a queue, for a backup.

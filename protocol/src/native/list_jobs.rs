@@ -58,6 +58,17 @@ message! {
         pub unscanned: u64,
         /// The jobs that block the most other jobs come first. The others follow by their time.
         pub jobs: Vec<ListedJob>,
+        /// The errors of those jobs whose last attempt has failed. A leader remembers up to 256
+        /// errors in a partition, and none from before its election.
+        pub errors: Vec<JobError> where version >= 1,
+    }
+
+    /// The error with which the last attempt of a job has ended.
+    pub struct JobError {
+        /// The offset of the job's record.
+        pub offset: Offset,
+        /// Up to 200 bytes of the worker's reason, or the broker's reason.
+        pub message: String,
     }
 
     /// One unfinished job.

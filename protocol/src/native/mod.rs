@@ -223,7 +223,7 @@ pub use list_clients::{
 pub use list_groups::{
     GroupKind, GroupState, ListGroupsRequest, ListGroupsResponse, ListedGroup, MissingShard,
 };
-pub use list_jobs::{JobState, ListJobsRequest, ListJobsResponse, ListedJob};
+pub use list_jobs::{JobError, JobState, ListJobsRequest, ListJobsResponse, ListedJob};
 pub use list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
     ListedPartition, ListedTopic, OffsetQuery,

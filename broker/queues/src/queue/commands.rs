@@ -66,7 +66,13 @@ impl Queue {
                 Acknowledgement::List(_)
             ) {
                 let is_paused = context.settings.is_paused;
-                let list = ListJobsResponse { is_paused, matches: 0, unscanned, jobs: Vec::new() };
+                let list = ListJobsResponse {
+                    is_paused,
+                    matches: 0,
+                    unscanned,
+                    jobs: Vec::new(),
+                    errors: Vec::new(),
+                };
                 pending.response.reports.push(QueueCommandReport::List(list));
                 Ok(())
             } else {

@@ -332,11 +332,14 @@ impl QueuePartition {
         jobs.sort_by_key(|job| (Reverse(job.blocked), job.time));
         let matches = u32::try_from(jobs.len()).unwrap_or(u32::MAX);
         jobs.truncate(filter.jobs_max);
+        let mut errors: Vec<_> = self.last_errors.list(&self.backlog.entries).collect();
+        errors.retain(|error| jobs.iter().any(|job| job.offset == error.offset));
         Poll::Ready(ListJobsResponse {
             is_paused: context.settings.is_paused,
             matches,
             unscanned: self.log.readable_end.since(self.backlog.end()).max(0).unsigned_abs(),
             jobs,
+            errors,
         })
     }
 

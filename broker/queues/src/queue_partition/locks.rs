@@ -67,6 +67,8 @@ struct Failure<'a> {
     is_crash: bool,
     /// The text for the letter after the last attempt.
     reason: &'a str,
+    /// The text for the list of jobs after an earlier attempt.
+    error: &'a str,
 }
 
 impl QueuePartition {
@@ -366,8 +368,13 @@ impl QueuePartition {
             }
             _ => {
                 self.tally.released += 1;
+                let error = reason.as_str();
                 let reason = &because("the last attempt has failed");
-                self.fail(offset, Failure { delay: *delay, is_crash: false, reason }, context);
+                self.fail(
+                    offset,
+                    Failure { delay: *delay, is_crash: false, reason, error },
+                    context,
+                );
             }
         }
     }
@@ -379,12 +386,13 @@ impl QueuePartition {
 
     /// Every end of a lock comes here, except a verdict that finishes or returns its record.
     fn fail(&mut self, offset: Offset, failure: Failure<'_>, context: &QueueContext<'_>) {
-        let Failure { delay, is_crash, reason } = failure;
+        let Failure { delay, is_crash, reason, error } = failure;
         let GroupSettings { attempts_max, backoff, backoff_max, .. } = *context.settings;
         let Some(entry) = self.backlog.entries.get(offset) else { return };
         if entry.attempts_left(attempts_max) == Some(0) {
             return self.give_up(offset, reason, context);
         }
+        self.last_errors.note(offset, error, &self.backlog.entries);
         let is_suspect = is_crash && entry.has_last_attempt_left(attempts_max);
         let attempts = entry.attempts.saturating_sub(entry.redriven_after.unwrap_or(0));
         let delay = delay.unwrap_or_else(|| {
@@ -440,7 +448,8 @@ impl QueuePartition {
             let lock = self.backlog.entries.get(offset).and_then(JobEntry::lock);
             self.tally.timed_out += u64::from(lock.is_some_and(|lock| !lock.is_inherited));
             let reason = "the lock of the last attempt has expired";
-            self.fail(offset, Failure { delay: None, is_crash: true, reason }, context);
+            let error = "the lock has expired";
+            self.fail(offset, Failure { delay: None, is_crash: true, reason, error }, context);
         }
     }
 
@@ -451,9 +460,10 @@ impl QueuePartition {
         for offset in locks.chain(self.former_locks_of(member)).collect::<Vec<_>>() {
             self.tally.returned += 1;
             let reason = "the worker has closed its session during the last attempt";
+            let error = "the worker has closed its session";
             self.fail(
                 offset,
-                Failure { delay: Some(Duration::ZERO), is_crash: true, reason },
+                Failure { delay: Some(Duration::ZERO), is_crash: true, reason, error },
                 context,
             );
         }
@@ -465,7 +475,8 @@ impl QueuePartition {
         for (offset, _) in self.locks_of(member).into_iter().filter(|(_, is_ordered)| !is_ordered) {
             self.tally.expired += 1;
             let reason = "the worker has disconnected during the last attempt";
-            self.fail(offset, Failure { delay: None, is_crash: true, reason }, context);
+            let error = "the worker has disconnected";
+            self.fail(offset, Failure { delay: None, is_crash: true, reason, error }, context);
         }
     }
 
