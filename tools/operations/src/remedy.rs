@@ -11,8 +11,11 @@ pub(crate) const UNREACHABLE: Wording = Wording::differing(
 );
 pub(crate) const FROM_OFFSET: Wording =
     Wording::differing("read them with --from OFFSET", "read them with from=OFFSET");
-pub(crate) const NEGATIVE_START: Wording =
-    Wording::differing("an offset is not negative; --last ", "an offset is not negative; last=");
+pub(crate) const NEGATIVE_START: Wording = Wording::of_each(
+    "an offset is not negative; --last COUNT reads the newest records",
+    "an offset is not negative; last=COUNT reads the newest records",
+    "an offset is not negative; without a range, the page has the newest records",
+);
 pub(crate) const RESET_TO_ENDS: Wording = Wording::differing(
     "use --to-earliest or --to-latest for the ends",
     "use to_earliest or to_latest for the ends",
@@ -32,11 +35,15 @@ pub(crate) const NO_ROLE: Wording = Wording::differing(
     "name a role: --write, --read, --group, --manage, --monitor or --admin",
     "name at least one role",
 );
-pub(crate) const CREATE_TOPICS: Wording =
-    Wording::differing("--create-topics creates it", "create_topics creates it");
-pub(crate) const OTHER_DEAD_LETTERS: Wording = Wording::differing(
+pub(crate) const CREATE_TOPICS: Wording = Wording::of_each(
+    "--create-topics creates it",
+    "create_topics creates it",
+    "to create it, choose \"Create topics that do not exist\"",
+);
+pub(crate) const OTHER_DEAD_LETTERS: Wording = Wording::of_each(
     "name another topic with --dead-letter-topic, or drop dead records with --no-dead-letters",
     "name another dead_letter_topic, or an empty one to drop dead records",
+    "name another dead-letter topic",
 );
 pub(crate) const SKIP_LOCKED: Wording =
     Wording::differing("take the job from it with --force", "take the job from it with force");
@@ -44,18 +51,21 @@ pub(crate) const SKIP_WITHOUT_LETTER: Wording = Wording::differing(
     "if that is meant, skip with --no-dead-letter",
     "if that is meant, skip with no_dead_letter",
 );
-pub(crate) const NAME_TAKEN: Wording = Wording::differing(
+pub(crate) const NAME_TAKEN: Wording = Wording::of_each(
     "join both topics with --merge, or give the restored topic another name \
      with --as NAME, or the newer one with --displace NAME",
     "give the restored topic another name with `as`, or the newer one with `displace`; the command line can also merge both topics",
+    "restore the topic under another name, or rename the newer topic",
 );
-pub(crate) const PUBLISH_ANYWAY: Wording = Wording::differing(
+pub(crate) const PUBLISH_ANYWAY: Wording = Wording::of_each(
     "--yes publishes such records nevertheless",
     "`yes=true` publishes such records nevertheless",
+    "such records are published only after a confirmation",
 );
-pub(crate) const PUBLISH_PLAIN: Wording = Wording::differing(
+pub(crate) const PUBLISH_PLAIN: Wording = Wording::of_each(
     "--yes or --format bytes publishes records without a schema",
     "`yes=true` or `format=bytes` publishes records without a schema",
+    "records without a schema are published only after a confirmation",
 );
 
 /// The remedy for a missing login.

@@ -1,7 +1,8 @@
-//! Texts in the terms of the command line, and in those of the HTTP API and the console.
+//! Texts in the terms of the command line, of the HTTP API, and of the console.
 //!
-//! A text whose sentence differs between them is a [`Wording`] with two forms. Backticks are the
-//! markup of all texts: between them stands a command or an option, which this module translates.
+//! A text whose sentence differs between them is a [`Wording`] with several forms. Backticks are
+//! the markup of all texts: between them stands a command or an option, which this module
+//! translates.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -12,23 +13,43 @@ use serde::{Serialize, Serializer};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wording {
     command_line: Cow<'static, str>,
-    /// `None` if the HTTP API and the console have the same text.
+    /// `None` if the HTTP API has the same text.
     http: Option<Cow<'static, str>>,
+    /// `None` if the console has the text of the HTTP API.
+    console: Option<Cow<'static, str>>,
 }
 
 impl Wording {
     pub const fn differing(command_line: &'static str, http: &'static str) -> Self {
-        Self { command_line: Cow::Borrowed(command_line), http: Some(Cow::Borrowed(http)) }
+        let http = Some(Cow::Borrowed(http));
+        Self { command_line: Cow::Borrowed(command_line), http, console: None }
     }
 
-    /// Changes both forms.
+    /// For a text that names a field of a request, to which a form gives another label.
+    pub const fn of_each(
+        command_line: &'static str,
+        http: &'static str,
+        console: &'static str,
+    ) -> Self {
+        Self {
+            command_line: Cow::Borrowed(command_line),
+            http: Some(Cow::Borrowed(http)),
+            console: Some(Cow::Borrowed(console)),
+        }
+    }
+
+    /// Changes all forms.
     #[must_use]
     pub fn map(self, change: impl Fn(String) -> String) -> Self {
         let change = |text: Cow<'static, str>| Cow::Owned(change(text.into_owned()));
-        Self { command_line: change(self.command_line), http: self.http.map(change) }
+        Self {
+            command_line: change(self.command_line),
+            http: self.http.map(change),
+            console: self.console.map(change),
+        }
     }
 
-    /// Puts `beginning` in front of both forms.
+    /// Puts `beginning` in front of all forms.
     #[must_use]
     pub fn after(self, beginning: &str) -> Self {
         self.map(|text| format!("{beginning}{text}"))
@@ -38,23 +59,32 @@ impl Wording {
     #[must_use]
     pub fn followed_by(self, next: &Self) -> Self {
         let http = [self.http_form(), next.http_form()].concat();
-        let command_line = format!("{self}{next}");
-        Self { command_line: command_line.into(), http: Some(http.into()) }
+        let console = [self.console_form(), next.console_form()].concat();
+        let command_line = format!("{self}{next}").into();
+        Self { command_line, http: Some(http.into()), console: Some(console.into()) }
     }
 
-    /// The text for the HTTP API and the console.
+    /// The text for the HTTP API.
     pub fn for_http(&self) -> String {
         with_parameters(self.http_form())
+    }
+
+    pub fn for_console(&self) -> String {
+        with_parameters(self.console_form())
     }
 
     fn http_form(&self) -> &str {
         self.http.as_deref().unwrap_or(&self.command_line)
     }
+
+    fn console_form(&self) -> &str {
+        self.console.as_deref().unwrap_or_else(|| self.http_form())
+    }
 }
 
 impl<T: Into<String>> From<T> for Wording {
     fn from(text: T) -> Self {
-        Self { command_line: Cow::Owned(text.into()), http: None }
+        Self { command_line: Cow::Owned(text.into()), http: None, console: None }
     }
 }
 
@@ -165,11 +195,12 @@ mod tests {
     }
 
     #[test]
-    fn both_forms_survive_changes() {
-        let text = Wording::differing("add --force", "add force").after("locked; ");
+    fn all_forms_survive_changes() {
+        let text = Wording::of_each("add --force", "add force", "choose Force").after("locked; ");
         let text = text.followed_by(&Wording::from(", or wait"));
         assert_eq!(text.to_string(), "locked; add --force, or wait");
         assert_eq!(text.for_http(), "locked; add force, or wait");
+        assert_eq!(text.for_console(), "locked; choose Force, or wait");
     }
 
     #[test]

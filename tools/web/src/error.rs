@@ -18,9 +18,12 @@ pub struct HttpError {
     pub(crate) status: StatusCode,
     /// The name of the cause, such as `unknown_topic`.
     pub(crate) error: Cow<'static, str>,
-    /// The cause and its remedy, for people.
-    #[serde(serialize_with = "with_requests")]
+    /// The cause and its remedy, in the words of the console's forms.
+    #[serde(skip)]
     pub(crate) message: String,
+    /// The cause and its remedy, for people.
+    #[serde(rename = "message", serialize_with = "with_requests")]
+    pub(crate) api_message: String,
     /// Whether the same request may succeed later, and cannot take effect twice.
     pub(crate) retriable: bool,
     /// The codes of the refusals; absent if there are none.
@@ -37,17 +40,21 @@ impl HttpError {
     pub fn new(status: StatusCode, error: &'static str, message: impl Into<String>) -> Self {
         let retriable =
             matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE);
+        let message = message.into();
         Self {
             status,
             error: error.into(),
-            message: message.into(),
+            api_message: message.clone(),
+            message,
             retriable,
             codes: BTreeSet::new(),
         }
     }
 
     pub(crate) fn invalid(message: impl Into<Wording>) -> Self {
-        Self::new(StatusCode::BAD_REQUEST, "invalid_request", message.into().for_http())
+        let wording = message.into();
+        let error = Self::new(StatusCode::BAD_REQUEST, "invalid_request", wording.for_http());
+        Self { message: wording.for_console(), ..error }
     }
 
     /// The refusal of a change that has losses, for a request without `yes`.
@@ -71,12 +78,15 @@ impl<E: Into<Failure>> From<E> for HttpError {
     fn from(error: E) -> Self {
         let failure: Failure = error.into();
         let kind = failure.kind();
+        let codes = failure.codes();
+        let wording = failure.into_wording();
         Self {
             status: StatusCode::from_u16(kind.status())
                 .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
             error: kind.name().into(),
-            codes: failure.codes(),
-            message: failure.into_wording().for_http(),
+            codes,
+            message: wording.for_console(),
+            api_message: wording.for_http(),
             retriable: kind.is_retriable(),
         }
     }

@@ -48,7 +48,7 @@ fn expected_any_position() -> String {
 
 fn advice_for_negative(text: &str) -> Option<Wording> {
     let count = text.trim().strip_prefix('-').filter(|count| number(count).is_some())?;
-    Some(NEGATIVE_START.map(|start| format!("{start}{count} reads the newest records")))
+    Some(NEGATIVE_START.map(|advice| advice.replace("COUNT", count)))
 }
 
 /// The position before which to stop reading each partition.
