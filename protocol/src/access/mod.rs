@@ -27,7 +27,8 @@ pub use credential::{ScramCredential, ScramHash};
 pub use error::AccessError;
 pub use filter::{AclFilter, PatternFilter};
 pub use name::{
-    ADMIN, ANONYMOUS, CLUSTER_NAME, NAME_BYTES_MAX, TOKEN_GROUP_PREFIX, WILDCARD, check_user_name,
+    ADMIN, ANONYMOUS, CLUSTER_NAME, HTTP_CLIENT_ID, NAME_BYTES_MAX, TOKEN_GROUP_PREFIX, WILDCARD,
+    check_user_name,
 };
 pub use operation::{Operation, ResourceKind};
 pub use quota::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue};

@@ -17,6 +17,9 @@ pub const ANONYMOUS: &str = "ANONYMOUS";
 /// In an ACL, the user `Group:NAME` stands for everybody whose token lists the group `NAME`.
 pub const TOKEN_GROUP_PREFIX: &str = "Group:";
 
+/// The client id with which brokers act for the callers of their HTTP API and console.
+pub const HTTP_CLIENT_ID: &str = "thalweg-http";
+
 /// The maximum size of a user's name, and of each name in an ACL or a quota.
 pub const NAME_BYTES_MAX: usize = 512;
 

@@ -19,9 +19,8 @@ use thalweg_broker::{HttpApi, HttpCaller, HttpLogin, HttpPort, HttpRefusal};
 use thalweg_client::{Client, ClientBuilder, PasswordMechanism};
 use thalweg_cluster::Image;
 use thalweg_config::{AccessMode, Address, BrokerConfig, HttpApiMode, TlsMode};
-use thalweg_operations::clients::HTTP_CLIENT_ID;
 use thalweg_operations::failure::Failure;
-use thalweg_protocol::access::{Operation, ResourceKind, ScramHash};
+use thalweg_protocol::access::{HTTP_CLIENT_ID, Operation, ResourceKind, ScramHash};
 use thalweg_registry_client::Decoder;
 use thalweg_web::{
     Access, AclResource, CallerRights, CheckedLogin, HttpConnection, HttpError, Logins, Options,

@@ -7,15 +7,11 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 use thalweg_cluster::Image;
-use thalweg_protocol::access::QuotaKey;
+use thalweg_protocol::access::{HTTP_CLIENT_ID, QuotaKey};
 use thalweg_safeguards::MutexExt;
 
 use super::context::LoginContext;
 use crate::identity::Principal;
-
-/// The client id with which other brokers pass on the requests of their HTTP API. Any client can
-/// send it, so these connections have a limit, too.
-const HTTP_CLIENT_ID: &str = "thalweg-http";
 
 /// The limit for the HTTP API if the quota is lower. It suffices for a few open pages.
 const HTTP_CONNECTIONS_MIN: u64 = 16;
@@ -72,7 +68,8 @@ impl UserConnections {
     }
 }
 
-/// Whether this broker or another one has opened the connection for a caller of its HTTP API.
+/// Whether this broker or another one has opened the connection for a caller of its HTTP API. Any
+/// client can send the client id, so these connections have a limit, too.
 fn is_http(login_context: &LoginContext, image: &Image) -> bool {
     login_context.is_within_process
         || (&*login_context.client_id == HTTP_CLIENT_ID && image.brokers().len() > 1)
