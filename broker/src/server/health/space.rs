@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use thalweg_cluster::{Image, MetadataHandle};
+use thalweg_cluster::{Image, MetadataHandle, StopsInForce};
 use thalweg_partition::{Directory, FORECAST_INTERVAL, Forecaster, MeasuredLog, PartitionTable};
 use thalweg_runtime::Clock;
 use thalweg_service::replication::usable_bytes;
@@ -19,26 +19,33 @@ pub(in crate::server) async fn forecast_space(
     };
     let mut disks: Vec<_> = table.disks().into_iter().map(forecasters).collect();
     loop {
+        let image = metadata.image();
+        let stops = StopsInForce::of(&image);
         // The growth is shown for each directory, and their logs fill the disk together.
         for (directories, of_disk) in &mut disks {
             let usable = directories.iter().find_map(|(it, _)| usable_bytes(it.dir())).unwrap_or(0);
             let mut all_logs = Vec::new();
-            let mut forecast = None;
             for (directory, forecaster) in &mut *directories {
-                let logs = logs_in_sync(table, directory, &metadata.image());
-                forecast = forecaster.measure(&logs, usable, clock.now());
+                let logs = logs_in_sync(table, directory, &image);
+                forecaster.measure(&logs, usable, clock.now());
                 directory.set_growth(forecaster.growth());
                 all_logs.extend(logs);
             }
-            if directories.len() > 1 {
-                forecast = of_disk.measure(&all_logs, usable, clock.now());
-            }
+            all_logs.retain(|log| !is_stopped(log, &stops, &image));
+            let forecast = of_disk.measure(&all_logs, usable, clock.now());
             for (directory, _) in &*directories {
                 directory.set_forecast(forecast.clone());
             }
         }
+        drop(image);
         tokio::time::sleep(FORECAST_INTERVAL).await;
     }
+}
+
+/// A stopped partition takes no records, so its past growth predicts nothing.
+fn is_stopped(log: &MeasuredLog, stops: &StopsInForce, image: &Image) -> bool {
+    let entry = image.topic(log.topic_partition.topic).zip(image.partition(log.topic_partition));
+    entry.is_some_and(|(topic, partition)| stops.holding(topic, partition).is_some())
 }
 
 /// A replica that catches up grows fast, but only to the size of its leader.
