@@ -7,9 +7,11 @@ use thalweg_client::{Admin, AdminError, BrokerId, DescribedPartition, ErrorCode,
 use thalweg_cluster::OPERATIONS_SINCE;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::{Fingerprint, Preview};
+use thalweg_protocol::TopicId;
 
 use crate::complete;
-use crate::confirm::agree;
+use crate::confirm::{agree, as_previewed};
 use crate::connect::Connect;
 
 /// Options of `thalweg cluster elect`.
@@ -90,13 +92,31 @@ impl ElectArgs {
         Ok(console.line(&line)?)
     }
 
-    /// Shows the log end of each replica and asks for confirmation. A leader is replaced only by
-    /// another replica that the operator names.
     async fn choose(&self, admin: &Admin, console: &Console) -> Result<Chosen, Failure> {
+        let first = self.plan(admin, console).await?;
+        if self.yes {
+            return Ok(first.chosen);
+        }
         let (topic, number) = &self.partition;
-        let partitions = admin.describe_topic(topic).await?.partitions;
-        let known = partitions.iter().find(|it| it.partition.get() == *number);
-        if let Some(leader) = known.map(|it| it.leader).filter(|it| *it != BrokerId::NONE)
+        let ask = |UncleanElection { chosen, .. }: &UncleanElection| {
+            let known = chosen.loss().map_or_default(|loss| format!(" With this choice, {loss}."));
+            let consequence = format!(
+                "Acknowledged records of {topic}:{number} that broker {} lacks are lost, for good.{known}",
+                chosen.broker
+            );
+            agree(console, &consequence, "topic", topic)
+        };
+        Ok(as_previewed(console, first, || self.plan(admin, console), ask).await?.chosen)
+    }
+
+    /// Shows the log end of each replica. A leader is replaced only by another replica that the
+    /// operator names.
+    async fn plan(&self, admin: &Admin, console: &Console) -> Result<UncleanElection, Failure> {
+        let (topic, number) = &self.partition;
+        let described = admin.describe_topic(topic).await?;
+        let known = described.partitions.iter().find(|it| it.partition.get() == *number);
+        let leader = known.map(|it| it.leader).filter(|it| *it != BrokerId::NONE);
+        if let Some(leader) = leader
             && self.leader.is_none_or(|wanted| wanted == leader.get())
         {
             return Err(Failure::failed(format!(
@@ -115,15 +135,25 @@ impl ElectArgs {
         let chosen = Chosen::among(&ends, self.leader.map(BrokerId::new)).ok_or_else(|| {
             Failure::failed(format!("no broker that answers has a copy of {topic}:{number}"))
         })?;
-        if !self.yes {
-            let known = chosen.loss().map_or_default(|loss| format!(" With this choice, {loss}."));
-            let consequence = format!(
-                "Acknowledged records of {topic}:{number} that broker {} lacks are lost, for good.{known}",
-                chosen.broker
-            );
-            agree(console, &consequence, "topic", topic)?;
-        }
-        Ok(chosen)
+        let holders = ends.iter().map(|(broker, _)| *broker).collect();
+        Ok(UncleanElection { topic: described.id, leader, holders, chosen })
+    }
+}
+
+/// The facts on which the consent to a loss depends.
+struct UncleanElection {
+    topic: TopicId,
+    leader: Option<BrokerId>,
+    /// The brokers that answer and have a copy.
+    holders: Vec<BrokerId>,
+    chosen: Chosen,
+}
+
+/// Leaves out the log ends, because a leader that is to be replaced may still append.
+impl Preview for UncleanElection {
+    fn fingerprint(&self) -> Fingerprint {
+        let Self { topic, leader, holders, chosen } = self;
+        Fingerprint::of(&(topic, leader, holders, chosen.broker, chosen.loss().is_some()))
     }
 }
 

@@ -1,14 +1,16 @@
 //! `thalweg cluster stray`: lists or deletes partition folders that the cluster does not know.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 use serde::Serialize;
-use thalweg_client::{BrokerId, StrayId, StrayReplica, TopicListing};
+use thalweg_client::{Admin, BrokerId, StrayId, StrayReplica, TopicListing};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::values;
+use thalweg_operations::{Fingerprint, Preview, values};
 
-use crate::confirm::confirm;
+use crate::confirm::{as_previewed, confirm};
 use crate::connect::Connect;
 
 /// Options of `thalweg cluster stray`.
@@ -37,25 +39,56 @@ pub(crate) struct StrayJson<'a> {
     error: Option<String>,
 }
 
+/// The stray folders of all brokers.
+#[derive(Default)]
+struct StrayListing {
+    strays: Vec<(BrokerId, StrayReplica)>,
+    answered: Vec<BrokerId>,
+    silent: Vec<BrokerId>,
+}
+
+impl StrayListing {
+    async fn of(admin: &Admin) -> Result<Self, Failure> {
+        let mut listing = Self::default();
+        for (broker, found) in admin.stray_replicas().await? {
+            if found.is_some() {
+                listing.answered.push(broker);
+            } else {
+                listing.silent.push(broker);
+            }
+            listing.strays.extend(found.into_iter().flatten().map(|it| (broker, it)));
+        }
+        Ok(listing)
+    }
+
+    fn confirm_removal(&self, console: &Console) -> Result<(), Failure> {
+        if self.strays.is_empty() {
+            return Ok(());
+        }
+        let what = format!("{} folders of partitions", self.strays.len());
+        confirm(console, &what, "word", "stray")
+    }
+}
+
+/// A removal names partitions, so it would also hit the folders of a broker that has returned.
+impl Preview for StrayListing {
+    fn fingerprint(&self) -> Fingerprint {
+        let folders = self.strays.iter().map(|(broker, stray)| (broker, &stray.path));
+        Fingerprint::of(&folders.collect::<BTreeSet<_>>())
+    }
+}
+
 impl StrayArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let mut strays = Vec::new();
-        let mut answered = Vec::new();
-        let mut silent = Vec::new();
-        for (broker, found) in admin.stray_replicas().await? {
-            if found.is_some() {
-                answered.push(broker);
-            } else {
-                silent.push(broker);
-            }
-            strays.extend(found.into_iter().flatten().map(|it| (broker, it)));
+        let mut listing = StrayListing::of(&admin).await?;
+        if self.remove && !self.yes {
+            let again = || StrayListing::of(&admin);
+            listing =
+                as_previewed(console, listing, again, |it| it.confirm_removal(console)).await?;
         }
+        let StrayListing { mut strays, answered, silent } = listing;
         if self.remove && !strays.is_empty() {
-            if !self.yes {
-                let what = format!("{} folders of partitions", strays.len());
-                confirm(console, &what, "word", "stray")?;
-            }
             let id = |(_, stray): &(BrokerId, StrayReplica)| StrayId {
                 topic: stray.topic,
                 partition: stray.partition,

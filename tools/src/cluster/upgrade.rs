@@ -7,8 +7,9 @@ use thalweg_cluster::{MAINTENANCE_SINCE, SHARE_DISKS, SHARING_SINCE, TIERING_SIN
 use thalweg_command::console::Console;
 use thalweg_config::{Defaults, TRASH_MS};
 use thalweg_operations::failure::Failure;
+use thalweg_operations::{Fingerprint, Preview};
 
-use crate::confirm::{ask, can_ask};
+use crate::confirm::{as_previewed, ask, can_ask};
 use crate::connect::Connect;
 
 /// Options of `thalweg cluster upgrade`.
@@ -38,25 +39,50 @@ pub(crate) struct UpgradeReport {
     raised: bool,
 }
 
+/// The versions before and after the command.
+struct VersionRaise(ClusterUpgrade);
+
+impl VersionRaise {
+    const fn is_possible(&self) -> bool {
+        self.0.former_version < self.0.version
+    }
+
+    fn confirm(&self, console: &Console) -> Result<(), Failure> {
+        if !self.is_possible() {
+            return Ok(());
+        }
+        let ClusterUpgrade { former_version, version } = self.0;
+        let question = format!(
+            "Raise the metadata version from {former_version} to {version}? No broker can be downgraded afterwards."
+        );
+        ask(console, &question)
+    }
+}
+
+impl Preview for VersionRaise {
+    fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&self.0.version)
+    }
+}
+
 impl UpgradeArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let ClusterUpgrade { former_version: former, version } = admin.validate_upgrade().await?;
+        let validate = || async { Ok::<_, Failure>(VersionRaise(admin.validate_upgrade().await?)) };
+        let mut raise = validate().await?;
+        if raise.is_possible() && raise.0.former_version >= TIERING_SINCE {
+            warn_of_store(&admin, console).await;
+        }
+        // No record is at stake, so a script goes on.
+        if !self.dry_run && !self.yes && can_ask(console) {
+            raise = as_previewed(console, raise, validate, |it| it.confirm(console)).await?;
+        }
+        let ClusterUpgrade { former_version: former, version } = raise.0;
         if former == version {
             warn_of_old_controller(&admin, version, console).await;
         }
-        if former >= TIERING_SINCE && former < version {
-            warn_of_store(&admin, console).await;
-        }
-        let raises = former < version && !self.dry_run;
+        let raises = raise.is_possible() && !self.dry_run;
         if raises {
-            // No record is at stake, so a script goes on.
-            if !self.yes && can_ask(console) {
-                let question = format!(
-                    "Raise the metadata version from {former} to {version}? No broker can be downgraded afterwards."
-                );
-                ask(console, &question)?;
-            }
             admin.upgrade_cluster().await?;
             if former < MAINTENANCE_SINCE {
                 offer_trash(&admin, console).await;

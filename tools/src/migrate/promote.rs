@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_client::Admin;
 use thalweg_command::console::Console;
 use thalweg_command::stderr;
 use thalweg_migration::{
@@ -16,14 +17,14 @@ use thalweg_migration::{
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::migration::MirrorStatus;
-use thalweg_operations::values;
+use thalweg_operations::{Fingerprint, Preview, values};
 use thalweg_verdicts::Code;
 use thalweg_verdicts::table;
 
 use super::options::{SourceArgs, with_copiers};
 use crate::accept::{Accept, HasCodes};
 use crate::complete;
-use crate::confirm::ask;
+use crate::confirm::{as_previewed, ask};
 use crate::connect::Connect;
 
 /// The most topics that a message names.
@@ -95,14 +96,18 @@ impl PromoteArgs {
         let notes = Notes::new(stderr::note);
         let wanted =
             WantedTopics { names: self.topics, patterns: self.patterns, excluded: self.excluded };
-        let mirrors = choose_mirrors(&admin, source.as_ref(), &wanted, &notes).await?;
+        let choose = || choose_mirrors(&admin, source.as_ref(), &wanted, &notes);
+        let mirrors = if self.yes {
+            choose().await?
+        } else {
+            let plan = || async { PromotionPlan::of(&admin, choose().await?, &given).await };
+            let first = plan().await?;
+            as_previewed(console, first, plan, |it| it.confirm(console)).await?.mirrors
+        };
         let mut announced = Vec::new();
         if mirrors.is_empty() {
             console.note("no mirror is left to promote");
-        } else if !self.yes {
-            let risks = promotion_risks(&admin, &mirrors, &given).await?;
-            ask(console, &question(&mirrors, &risks))?;
-        } else if !console.is_json() {
+        } else if self.yes && !console.is_json() {
             announced = promotion_risks(&admin, &mirrors, &given).await?;
             for warning in &announced {
                 console.note(&format!("warning: {warning}"));
@@ -130,13 +135,44 @@ fn names(topics: &[String]) -> String {
     }
 }
 
-fn question(mirrors: &[MirrorStatus], warnings: &[String]) -> String {
-    let topics = names(&mirrors.iter().map(|it| it.topic.clone()).collect::<Vec<_>>());
-    let mut lines: Vec<_> = warnings.iter().map(|text| format!("warning: {text}")).collect();
-    lines.push(format!(
-        "The copying of {topics} ends for good, and producers can write here. Promote?"
-    ));
-    lines.join("\n")
+/// The mirrors that a promotion makes writable, and its warnings.
+struct PromotionPlan {
+    mirrors: Vec<MirrorStatus>,
+    risks: Vec<String>,
+}
+
+impl PromotionPlan {
+    async fn of(
+        admin: &Admin,
+        mirrors: Vec<MirrorStatus>,
+        given: &[&str],
+    ) -> Result<Self, Failure> {
+        let mut risks = Vec::new();
+        if !mirrors.is_empty() {
+            risks = promotion_risks(admin, &mirrors, given).await?;
+        }
+        Ok(Self { mirrors, risks })
+    }
+
+    fn confirm(&self, console: &Console) -> Result<(), Failure> {
+        if self.mirrors.is_empty() {
+            return Ok(());
+        }
+        let topics = names(&self.mirrors.iter().map(|it| it.topic.clone()).collect::<Vec<_>>());
+        let mut lines: Vec<_> = self.risks.iter().map(|text| format!("warning: {text}")).collect();
+        lines.push(format!(
+            "The copying of {topics} ends for good, and producers can write here. Promote?"
+        ));
+        ask(console, &lines.join("\n"))
+    }
+}
+
+/// Leaves out the lag and the texts of the risks, whose figures change all the time.
+impl Preview for PromotionPlan {
+    fn fingerprint(&self) -> Fingerprint {
+        let mirrors = self.mirrors.iter().map(|it| (&it.topic, &it.source, it.partitions));
+        Fingerprint::of(&(mirrors.collect::<Vec<_>>(), self.risks.is_empty()))
+    }
 }
 
 /// Leaves out the warnings that were `announced` before the promotion.

@@ -12,7 +12,7 @@ use thalweg_verdicts::Code;
 use thalweg_verdicts::table;
 
 use crate::accept::{Accept, HasCodes};
-use crate::confirm::ask;
+use crate::confirm::{as_previewed, ask};
 use crate::connect::Connect;
 
 const STILL_WORKING: &str = "still working: the attach first reads all objects whose records it may delete on the disks. \
@@ -74,19 +74,27 @@ impl AttachArgs {
         let mut shown = Vec::new();
         if !dry_run && !yes {
             let planning = AttachOptions { dry_run: true, ..options };
-            let plan = attach(&admin, planning, connect.timeout).await?;
+            let preview = || attach(&admin, planning, connect.timeout);
+            let first = preview().await?;
+            let plan = as_previewed(console, first, preview, |it| confirm(it, console)).await?;
             if !plan.changed {
                 return show(&Attachment { dry_run, ..plan }, console);
             }
-            console.note(&format!("After this change:\n  {}", plan.effects().join("\n  ")));
-            warn(&plan, &shown, console);
             shown = plan.warnings;
-            ask(console, "Attach the store?")?;
         }
         let attachment = attach(&admin, options, connect.timeout).await?;
         warn(&attachment, &shown, console);
         show(&attachment, console)
     }
+}
+
+fn confirm(plan: &Attachment, console: &Console) -> Result<(), Failure> {
+    if !plan.changed {
+        return Ok(());
+    }
+    console.note(&format!("After this change:\n  {}", plan.effects().join("\n  ")));
+    warn(plan, &[], console);
+    ask(console, "Attach the store?")
 }
 
 /// Explains the wait if it exceeds the `timeout` of one request.

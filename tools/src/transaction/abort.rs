@@ -10,7 +10,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::transactions::ShownTransaction;
 
 use crate::complete;
-use crate::confirm::ask;
+use crate::confirm::{as_previewed, ask};
 use crate::connect::Connect;
 
 /// Options of `thalweg transaction abort`.
@@ -42,21 +42,18 @@ pub(crate) struct Aborted<'a> {
 impl AbortArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let described = admin.describe_transaction(&self.id).await?;
-        let is_open = described.state == TransactionState::Open;
-        let shown = ShownTransaction::new(described, wall_clock());
+        let describe = || async {
+            let described = admin.describe_transaction(&self.id).await?;
+            Ok::<_, Failure>(ShownTransaction::new(described, wall_clock()))
+        };
+        let mut shown = describe().await?;
+        if !self.yes {
+            shown = as_previewed(console, shown, describe, |it| ask_if_open(it, console)).await?;
+        }
         let id = shown.id();
-        if !is_open {
+        if !is_open(&shown) {
             let text = format!("{id} has no open transaction ({}); nothing was done", shown.state);
             return self.report(false, &text, console);
-        }
-        if !self.yes {
-            let age = shown.age();
-            let partitions = shown.partition_names();
-            let question = format!(
-                "The transaction of {id} began {age} ago (partitions: {partitions}). Abort it, and fence its producer?"
-            );
-            ask(console, &question)?;
         }
         let aborted = admin.abort_transaction(&self.id).await?.state == TransactionState::Open;
         let text = if aborted {
@@ -74,4 +71,21 @@ impl AbortArgs {
             Ok(console.line(text)?)
         }
     }
+}
+
+fn is_open(transaction: &ShownTransaction) -> bool {
+    transaction.state == TransactionState::Open.name()
+}
+
+fn ask_if_open(transaction: &ShownTransaction, console: &Console) -> Result<(), Failure> {
+    if !is_open(transaction) {
+        return Ok(());
+    }
+    let id = transaction.id();
+    let age = transaction.age();
+    let partitions = transaction.partition_names();
+    let question = format!(
+        "The transaction of {id} began {age} ago (partitions: {partitions}). Abort it, and fence its producer?"
+    );
+    ask(console, &question)
 }

@@ -18,7 +18,7 @@ use super::status::StoreCatalog;
 use super::tiers::offsets_of;
 use crate::clock::wall_clock;
 use crate::released_wording::codes_of_attach;
-use crate::{Failure, trash, values};
+use crate::{Failure, Fingerprint, Preview, trash, values};
 
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent switches of a command")]
@@ -71,6 +71,23 @@ pub struct Attachment {
     /// The codes of the refusals and warnings; absent if there are none.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub codes: BTreeSet<&'static str>,
+}
+
+/// Covers the topics and partitions that are affected. The newest catalog and the ends of the
+/// ranges are left out, because they advance while a cluster writes.
+impl Preview for Attachment {
+    fn fingerprint(&self) -> Fingerprint {
+        let replaced = self.replaced.iter().map(|it| (&it.topic, it.partition, it.start));
+        let hidden = self.hidden.iter().map(|it| (&it.topic, it.partition, &it.cause));
+        let moved = self.moved_offsets.iter().map(|it| (&it.group, &it.topic, it.partition));
+        Fingerprint::of(&(
+            (self.changed, self.adopted, &self.codes),
+            (&self.created_topics, &self.skipped_topics),
+            replaced.collect::<BTreeSet<_>>(),
+            hidden.collect::<BTreeSet<_>>(),
+            moved.collect::<BTreeSet<_>>(),
+        ))
+    }
 }
 
 /// Offsets that readers will not get.

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{DescribedTransaction, TimestampMs};
 
+use crate::preview::{Fingerprint, Preview};
 use crate::sorting::sort_by;
 use crate::values;
 
@@ -40,6 +41,13 @@ pub struct ReadableEnds {
     /// watermark; both are null if the leader does not answer.
     pub last_stable_offset: Option<i64>,
     pub high_watermark: Option<i64>,
+}
+
+/// An abort applies to one transaction, and not to the next one of the same producer.
+impl Preview for ShownTransaction {
+    fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&(self.state, self.producer, self.producer_epoch, self.started_at))
+    }
 }
 
 impl ShownTransaction {

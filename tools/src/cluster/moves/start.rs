@@ -20,13 +20,13 @@ use thalweg_operations::cluster::{FuturePlacement, rack_warnings, racks_of};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::released_wording::without_partition;
 use thalweg_operations::topics::insync_replicas_min;
-use thalweg_operations::values;
+use thalweg_operations::{Fingerprint, Preview, values};
 
 use super::folders::FolderOrder;
 use super::plan_file::{self, EXAMPLE, Placement};
 use super::watch::{Remaining, WaitLimit};
 use crate::complete;
-use crate::confirm::ask;
+use crate::confirm::{as_previewed, ask};
 use crate::connect::Connect;
 
 /// The most refusals that an error names; it counts the others.
@@ -118,22 +118,59 @@ struct Change {
     copy_bytes: Option<u64>,
 }
 
+/// The moves that the controller has found possible.
+struct MovePlan {
+    topics: BTreeMap<String, DescribedTopic>,
+    requests: Vec<PartitionMove>,
+    changes: Vec<Change>,
+    warnings: Vec<String>,
+}
+
+impl MovePlan {
+    /// The effect that needs consent, if there is one.
+    fn fewer_replicas(&self) -> Option<String> {
+        let shrinking: Vec<_> =
+            self.changes.iter().filter(|change| change.to.len() < change.from.len()).collect();
+        (!shrinking.is_empty()).then(|| {
+            let names = names(shrinking);
+            format!("leaves fewer copies of {names}, and lowers the replication factor")
+        })
+    }
+
+    fn confirm(&self, console: &Console) -> Result<(), Failure> {
+        let question = self.fewer_replicas().map(|effect| format!("This {effect}. Go on?"));
+        question.map_or(Ok(()), |question| ask(console, &question))
+    }
+}
+
+impl Preview for MovePlan {
+    fn fingerprint(&self) -> Fingerprint {
+        let changes = self.changes.iter().map(|change| {
+            let topic = self.topics.get(&change.topic).map(|topic| topic.id);
+            (topic, change.partition, &change.from, &change.to)
+        });
+        Fingerprint::of(&changes.collect::<Vec<_>>())
+    }
+}
+
 impl MoveArgs {
     pub(in crate::cluster) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
         let (placements, topics) = self.placements(&admin).await?;
-        let requests: Vec<_> = placements.iter().map(|it| self.request(it)).collect();
-        // Check all moves first: if one is impossible, none is started.
-        let validated = admin.validate_moves(requests.clone()).await?;
-        check_results(&validated, "nothing was changed")?;
+        let mut plan = self.plan(&admin, &placements, topics, console).await?;
         let folders = FolderOrder::plan(&admin, &placements).await?;
-        let changed = placements.iter().zip(&validated).filter(|(_, result)| result.changed);
-        let changes: Vec<_> = changed.map(|(it, _)| self.change(it, &topics)).collect();
-        let warnings = self.rack_warnings(&admin, &changes, &topics).await;
-        for warning in &warnings {
-            console.note(warning);
+        if let Some(effect) = plan.fewer_replicas() {
+            if self.dry_run || self.yes {
+                console.note(&format!("warning: this move {effect}"));
+            } else {
+                let again = || async {
+                    let topics = by_name(admin.describe_topics().await?);
+                    self.plan(&admin, &placements, topics, console).await
+                };
+                plan = as_previewed(console, plan, again, |it| it.confirm(console)).await?;
+            }
         }
-        self.confirm_fewer_replicas(&changes, console)?;
+        let MovePlan { topics, requests, changes, warnings } = plan;
         if !self.dry_run {
             check_results(&admin.move_replicas(requests).await?, "all other changes were made")?;
         }
@@ -155,6 +192,26 @@ impl MoveArgs {
             console.json(&MoveReport { executed, partitions: &changes, warnings: &warnings })?;
         }
         Ok(())
+    }
+
+    /// Checks all moves, so that none is started if one is impossible. Prints the warnings.
+    async fn plan(
+        &self,
+        admin: &Admin,
+        placements: &[Placement],
+        topics: BTreeMap<String, DescribedTopic>,
+        console: &Console,
+    ) -> Result<MovePlan, Failure> {
+        let requests: Vec<_> = placements.iter().map(|it| self.request(it)).collect();
+        let validated = admin.validate_moves(requests.clone()).await?;
+        check_results(&validated, "nothing was changed")?;
+        let changed = placements.iter().zip(&validated).filter(|(_, result)| result.changed);
+        let changes: Vec<_> = changed.map(|(it, _)| self.change(it, &topics)).collect();
+        let warnings = self.rack_warnings(admin, &changes, &topics).await;
+        for warning in &warnings {
+            console.note(warning);
+        }
+        Ok(MovePlan { topics, requests, changes, warnings })
     }
 
     /// The partitions that the options name, and the descriptions of their topics by name.
@@ -186,7 +243,7 @@ impl MoveArgs {
             }
             (None, None) => return Err(Failure::usage("name a topic, a partition or --file")),
         };
-        Ok((placements, topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect()))
+        Ok((placements, by_name(topics)))
     }
 
     async fn start_folder_moves(
@@ -260,24 +317,6 @@ impl MoveArgs {
         rack_warnings(&racks_of(&cluster.brokers), "move", &placements)
     }
 
-    /// A dry run and `--yes` get a warning instead of the question.
-    fn confirm_fewer_replicas(&self, changes: &[Change], console: &Console) -> Result<(), Failure> {
-        let shrinking: Vec<_> =
-            changes.iter().filter(|change| change.to.len() < change.from.len()).collect();
-        if shrinking.is_empty() {
-            return Ok(());
-        }
-        let effect = format!(
-            "leaves fewer copies of {}, and lowers the replication factor",
-            names(shrinking)
-        );
-        if !self.dry_run && !self.yes {
-            return ask(console, &format!("This {effect}. Go on?"));
-        }
-        console.note(&format!("warning: this move {effect}"));
-        Ok(())
-    }
-
     fn show(&self, changes: &[Change], console: &mut Console) -> Result<(), Failure> {
         let names = names(changes);
         let count = values::count(changes.len(), "partition");
@@ -332,6 +371,10 @@ impl MoveArgs {
         }
         Ok(())
     }
+}
+
+fn by_name(topics: Vec<DescribedTopic>) -> BTreeMap<String, DescribedTopic> {
+    topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect()
 }
 
 /// The brokers of a partition before and after its current move. They are equal without a move.

@@ -51,3 +51,18 @@ fn fewer_replicas_need_consent_on_a_terminal() {
     assert_eq!(start(&first, "cluster move events:1 --to 1 --yes").end(), 0);
     until_partitions(&first, "replicas", &json!([[2], [1]]));
 }
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn consent_to_a_move_does_not_cover_a_newer_topic() {
+    let (_folder, first, _second) = two_brokers();
+    good(&first, "topic create orders -p 1 -r 2");
+    let mut terminal = start(&first, "cluster move orders:0 --to 2");
+    terminal.until("the question", |screen| screen.contains("[y/N]"));
+    good(&first, "topic delete orders --purge --yes");
+    good(&first, "topic create orders -p 1 -r 2");
+    terminal.press("y\n");
+    terminal.until("another question", |screen| screen.matches("[y/N]").count() == 2);
+    terminal.press("n\n");
+    assert_eq!(terminal.end(), 1);
+}

@@ -6,6 +6,7 @@ use thalweg_harness::{run, thalweg, until_blocking};
 
 use super::{OpenProduce, abort, commit, consumed, consumed_uncommitted, json, line, started};
 use crate::cli::command_line::json_output::check_fields;
+use crate::cli::screen::terminal::Terminal;
 
 #[test]
 fn records_appear_with_the_commit() {
@@ -98,6 +99,23 @@ fn open_transaction_is_found_and_aborted() {
     assert_eq!(consumed(&broker), "one\nthree\n");
     open.finish().failed(1, &["stuck"]);
     assert_eq!(consumed(&broker), "one\nthree\n");
+}
+
+#[test]
+fn consent_to_an_abort_does_not_cover_the_next_transaction() {
+    let (_folder, broker) = started();
+    let first = OpenProduce::start(&broker, "import", "one");
+    let abort = ["transaction", "abort", "import", "--timeout", "1m"];
+    let mut terminal = Terminal::start(&mut broker.command(&abort));
+    terminal.until("the question", |screen| screen.contains("[y/N]"));
+    first.finish().good();
+    let second = OpenProduce::start(&broker, "import", "two");
+    terminal.press("y\n");
+    terminal.until("another question", |screen| screen.contains("Nothing was done yet"));
+    terminal.press("n\n");
+    assert_eq!(terminal.end(), 1);
+    second.finish().good();
+    assert_eq!(consumed(&broker), "one\ntwo\n");
 }
 
 #[test]
