@@ -76,9 +76,10 @@ pub fn find(overview: &ClusterSurvey) -> BoxFuture<'_, Health> {
         problems.extend(entries(obstacles));
         let headline =
             headline::headline(&overview.cluster, &overview.silent, attendance.as_ref().ok());
-        problems.extend(attendance.map_or_else(Some, |it| voters::problem(&it)));
+        let brokers = &overview.cluster.brokers;
+        problems.extend(attendance.map_or_else(Some, |it| voters::problem(&it, brokers)));
         let health = Health::from_iter(problems);
-        let rack_survival = racks::survival(&health, &overview.cluster.brokers);
+        let rack_survival = racks::survival(&health, brokers);
         Health { headline, rack_survival, is_unsupported, ..health }
     })
 }

@@ -1,7 +1,9 @@
 //! Counts the voters that answer. Voters are the brokers that keep the metadata and elect the
 //! controller, which takes a majority of them.
 
-use thalweg_client::{AdminError, BrokerId, CallError, ClusterSurvey, VoterAttendance};
+use thalweg_client::{
+    AdminError, BrokerId, CallError, ClusterSurvey, DescribedBroker, VoterAttendance,
+};
 use thalweg_problems::{Problem, ProblemKind};
 
 /// The voters that have answered. In a cluster of one broker, or of a release without voters, the
@@ -25,7 +27,8 @@ pub async fn attendance(overview: &ClusterSurvey) -> Result<VoterAttendance, Adm
 }
 
 /// Says what the absence of voters means while the other voters are a majority.
-pub(super) fn problem(voters: &VoterAttendance) -> Option<Problem> {
+/// `brokers` are those that the cluster lists.
+pub(super) fn problem(voters: &VoterAttendance, brokers: &[DescribedBroker]) -> Option<Problem> {
     let spare = voters.answering.len().checked_sub(voters.majority())?;
     let next = if spare == 0 { "another voter fails" } else { "the majority is lost" };
     let message = format!(
@@ -33,19 +36,38 @@ pub(super) fn problem(voters: &VoterAttendance) -> Option<Problem> {
         voters.answering.len(),
         voters.voters(),
     );
-    (!voters.silent.is_empty()).then(|| Problem::new(ProblemKind::VotersMissing, message))
+    let problem = Problem::new(ProblemKind::VotersMissing, message);
+    let is_listed = |voter: &BrokerId| brokers.iter().any(|broker| broker.id == *voter);
+    if voters.silent.iter().any(is_listed) {
+        return Some(problem);
+    }
+    // A removed broker cannot be started again.
+    let remedy = "wait: the controller takes the vote of a removed broker away by itself";
+    (!voters.silent.is_empty()).then(|| problem.with_remedy(remedy))
 }
 
 #[cfg(test)]
 mod tests {
+    use thalweg_harness::samples;
+
     use super::*;
+
+    fn problem_of(answering: &[i32], silent: &[i32]) -> Option<Problem> {
+        let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId::new).collect();
+        let voters = VoterAttendance { answering: ids(answering), silent: ids(silent) };
+        problem(&voters, &[1, 2, 3].map(|id| samples::broker(id, "online")))
+    }
+
+    #[test]
+    fn nobody_is_told_to_start_a_removed_voter() {
+        assert!(problem_of(&[1, 2], &[3]).unwrap().remedy.ends_with("start it"));
+        assert!(problem_of(&[1, 2], &[4]).unwrap().remedy.starts_with("wait"));
+    }
 
     #[test]
     fn silent_voters_are_counted() {
         let message = |answering: &[i32], silent: &[i32]| {
-            let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId::new).collect();
-            let voters = VoterAttendance { answering: ids(answering), silent: ids(silent) };
-            problem(&voters).map(|problem| problem.message)
+            problem_of(answering, silent).map(|problem| problem.message)
         };
         assert_eq!(message(&[1, 2, 3], &[]), None);
         let enough = message(&[1, 2], &[3]).unwrap();
