@@ -14,6 +14,7 @@ use thalweg_client::{Admin, Client};
 use thalweg_command::console::Console;
 use thalweg_command::context::{self, CredentialOptions, Prompt};
 use thalweg_command::runtime::runtime;
+use thalweg_operations::clients::CLI_CLIENT_ID;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::schemas;
 use thalweg_registry_client::Registry;
@@ -139,7 +140,7 @@ fn client() -> Result<Client, Failure> {
     let broker = typed("--broker");
     let context = typed("--context");
     let used = context::in_use(broker.as_deref(), context.as_deref(), credentials)?;
-    let builder = Client::builder().bootstrap(&used.broker).client_name("thalweg-cli");
+    let builder = Client::builder().bootstrap(&used.broker).client_name(CLI_CLIENT_ID);
     let builder = used.credentials.apply(builder, Prompt::Never)?;
     Ok(builder.connect_timeout(TIMEOUT).api_timeout(TIMEOUT).build()?)
 }

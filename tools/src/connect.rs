@@ -11,6 +11,7 @@ use thalweg_command::context::{Context, CredentialOptions, Prompt};
 use thalweg_command::runtime::spawn;
 use thalweg_command::stderr::note;
 use thalweg_operations::FailureKind;
+use thalweg_operations::clients::CLI_CLIENT_ID;
 use thalweg_operations::failure::{self, Failure};
 use thalweg_operations::{advertised, values};
 use tokio::runtime::Handle;
@@ -85,7 +86,7 @@ impl Connect {
     /// The options of a client, for a command that builds several.
     pub(crate) fn builder(&self) -> Result<ClientBuilder, Failure> {
         let Context { broker, credentials } = self.in_use()?;
-        let builder = advertised::watch(Client::builder(), &broker).client_name("thalweg-cli");
+        let builder = advertised::watch(Client::builder(), &broker).client_name(CLI_CLIENT_ID);
         let builder = credentials.apply(builder, Prompt::IfTerminal)?;
         let connect_timeout = self.timeout.min(Duration::from_secs(5));
         let builder = builder.connect_timeout(connect_timeout).api_timeout(self.timeout);

@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use thalweg_client::DescribedMove;
+use thalweg_operations::clients::ShownRefusal;
 use thalweg_operations::monitor::{
     Diagnosed, Figures, Followed, MonitoredGroup, MonitoredTopic, QueueFindings, QueueRecords,
     Rate, short,
@@ -188,6 +189,8 @@ pub(super) fn clients(figures: &Figures) -> Page {
     ]);
     page.rows.extend((1..).zip(figures.clients.iter().flatten()).map(|(rank, client)| {
         let throttled_ms = i64::try_from(client.throttled_ms).ok().filter(|ms| *ms > 0);
+        let mut remarks = client.remarks();
+        remarks.extend(client.refusals.first().map(ShownRefusal::summary));
         let cells = vec![
             Cell { key: SortKey::Number(-rank), ..number(rank) },
             text(&client.user),
@@ -199,7 +202,7 @@ pub(super) fn clients(figures: &Figures) -> Page {
             or_dash(throttled_ms, duration_cell),
             text(&client.address),
             text(&client.library),
-            text(&client.remarks().join("; ")),
+            text(&remarks.join("; ")),
         ];
         let names = [&client.user, &client.client_id, &client.address, &client.library];
         Row { name: names.map(String::as_str).join(" "), cells }

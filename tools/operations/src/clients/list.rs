@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use thalweg_client::{Admin, ClientListing, ClientQuery, ListedClient};
+use thalweg_client::{Admin, ClientListing, ClientQuery, ClientUsage, ListedClient};
 
 use super::shown::ShownClient;
 use crate::failure::Failure;
@@ -23,6 +23,9 @@ const OF_TOPIC_CLIENTS_MAX: u32 = 100;
 
 /// The client id of the HTTP API and the console, and so of their callers.
 pub const HTTP_CLIENT_ID: &str = "thalweg-http";
+
+/// The client id of the commands.
+pub const CLI_CLIENT_ID: &str = "thalweg-cli";
 
 /// The clients that one row of the list sums.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema, ValueEnum)]
@@ -118,14 +121,10 @@ impl ClientOrder {
     fn key(self, client: &ListedClient) -> (u64, u64) {
         let ListedClient { recent, total, .. } = client;
         match self {
-            // The console causes these requests while somebody watches, and they would outrank
-            // quiet applications.
-            Self::Load
-                if client.client_id == HTTP_CLIENT_ID
-                    && recent.written_bytes == 0
-                    && recent.read_bytes == 0 =>
-            {
-                (0, total.load())
+            // The console and the commands cause requests and connections while somebody watches,
+            // which would outrank quiet applications.
+            Self::Load if [HTTP_CLIENT_ID, CLI_CLIENT_ID].contains(&client.client_id.as_str()) => {
+                (load_of_work(*recent), total.written_bytes.saturating_add(total.read_bytes))
             }
             Self::Load => (recent.load(), total.load()),
             Self::Written => (recent.written_bytes, total.written_bytes),
@@ -135,6 +134,13 @@ impl ClientOrder {
             Self::Throttled => (recent.throttled_ms, total.throttled_ms),
         }
     }
+}
+
+/// The load, or 0 for a client that has neither moved records nor created partitions.
+const fn load_of_work(usage: ClientUsage) -> u64 {
+    let only_looks =
+        usage.written_bytes == 0 && usage.read_bytes == 0 && usage.created_partitions == 0;
+    if only_looks { 0 } else { usage.load() }
 }
 
 pub fn list<'a>(
@@ -234,16 +240,18 @@ mod tests {
     }
 
     #[test]
-    fn console_ranks_first_only_if_it_moves_records() {
-        let first = |written_bytes, sort| {
-            let mut console = client("ann", HTTP_CLIENT_ID, written_bytes, 0);
-            console.recent.requests = 100;
-            let selection = ClientSelection { sort, ..ClientSelection::default() };
-            arranged(vec![console, client("bob", "shop", 9, 0)], &selection).remove(0).client_id
-        };
-        assert_eq!(first(0, ClientOrder::Load), "shop");
-        assert_eq!(first(1, ClientOrder::Load), HTTP_CLIENT_ID);
-        assert_eq!(first(0, ClientOrder::Requests), HTTP_CLIENT_ID);
+    fn own_tools_rank_first_only_if_they_move_records() {
+        for id in [HTTP_CLIENT_ID, CLI_CLIENT_ID] {
+            let first = |written_bytes, sort| {
+                let mut tool = client("ann", id, written_bytes, 0);
+                tool.recent.requests = 100;
+                let selection = ClientSelection { sort, ..ClientSelection::default() };
+                arranged(vec![tool, client("bob", "shop", 9, 0)], &selection).remove(0).client_id
+            };
+            assert_eq!(first(0, ClientOrder::Load), "shop");
+            assert_eq!(first(1, ClientOrder::Load), id);
+            assert_eq!(first(0, ClientOrder::Requests), id);
+        }
     }
 
     #[test]

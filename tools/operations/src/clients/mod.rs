@@ -7,7 +7,8 @@ mod shown;
 
 pub(crate) use list::arranged;
 pub use list::{
-    ClientList, ClientOrder, ClientSelection, Grouping, HTTP_CLIENT_ID, list, of_topic,
+    CLI_CLIENT_ID, ClientList, ClientOrder, ClientSelection, Grouping, HTTP_CLIENT_ID, list,
+    of_topic,
 };
 pub(crate) use shown::rate;
 pub use shown::{ShownClient, ShownRefusal};

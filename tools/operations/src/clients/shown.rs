@@ -147,7 +147,7 @@ impl ShownClient {
         is_gone.then(|| format!("last seen {} ago", values::age(idle)))
     }
 
-    /// The facts that have no column, and that may explain its rank.
+    /// The facts that have no column, and that may explain its rank, except for its refusals.
     pub fn remarks(&self) -> Vec<String> {
         let reconnects = self.connects_per_second >= Rate::from_tenths(10);
         let remarks = [
@@ -158,7 +158,6 @@ impl ShownClient {
             }),
             self.former_password.then(|| "former password".to_owned()),
             self.absence(),
-            self.refusals.first().map(ShownRefusal::summary),
         ];
         remarks.into_iter().flatten().collect()
     }

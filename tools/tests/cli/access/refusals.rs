@@ -37,6 +37,12 @@ fn assert_traced(secured: &Secured, list_options: &str, facts: [&str; 2]) -> Vec
     let is_trace = |text: &str| text.contains("of user \"shop\"") && has_facts(text);
     let listed = secured.run(&format!("client list shop {list_options}")).good().stdout;
     assert!(listed.lines().any(|line| line.contains("refused") && has_facts(line)), "{listed}");
+    let mut mentions = listed.lines().filter(|line| line.contains("refused"));
+    assert!(mentions.all(|line| line.contains(" was refused")), "twice in {listed}");
+    let console = secured.https().logged_in("admin", super::ADMIN_PASSWORD);
+    let page = console.get("/clients?q=shop").good().text();
+    assert!(page.contains(">refused") && !page.contains("tag\">refused"), "{page}");
+    assert!(!page.contains('`'), "{page}");
     let lines = until_blocking("the log has the refusal", || {
         Some(secured.broker.log().lines().filter(|line| is_trace(line)).count())
             .filter(|it| *it > 0)

@@ -56,7 +56,14 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
     let listing =
         FilterAndOrder { path: "/clients", filter: &q, sort: order_name(sort), others: &others };
     let matches = listing.matcher();
-    list.clients.retain(|client| names(client).into_iter().any(&matches));
+    list.clients.retain_mut(|client| {
+        let Some(index) = client.topics.iter().position(|topic| matches(topic)) else {
+            return names(client).into_iter().any(&matches);
+        };
+        // A row names only its first topic.
+        client.topics.swap(0, index);
+        true
+    });
     let paging = Paging::new(page, list.clients.len());
     let groupings = html! {
         select #by name="by" aria-label="Rows" {
@@ -66,20 +73,24 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
         }
     };
     let body = html! {
-        (listing.form("Filter clients", &groupings))
+        (listing.form("Filter by client or topic", &groupings))
         div #list .stack data-live {
             @if let Some(gap) = &list.gap { (ui::notice(Tone::Warn, &ui::prose(gap))) }
             @if !list.clients.is_empty() {
                 (table(paging.slice(&list.clients), Some(&listing)))
                 (listing.pages(paging))
+                (about_totals(&viewer))
             } @else if list.gap.is_none() {
-                (ui::empty("No client has such a name", &html! {}))
+                (ui::empty("No client has such a name or topic", &html! {}))
             }
         }
     };
     let connections: u64 = list.clients.iter().map(|client| u64::from(client.connections)).sum();
     let summary = html! {
-        span.dim { (count(connections, "open connection")) " · rates of the last ten seconds" }
+        span.dim {
+            (count(connections, "open connection")) @if !q.trim().is_empty() { " of these clients" }
+            " · rates of the last ten seconds"
+        }
     };
     Ok(viewer.page(PageHead::new(Section::Clients, "Clients").summary(summary), &body))
 }
@@ -104,11 +115,29 @@ pub(super) async fn tab(
             @if !list.clients.is_empty() {
                 (topic_table(paging.slice(&list.clients)))
                 (paging.links(|page| format!("?tab=clients&page={page}")))
+                (about_totals(viewer))
             } @else if list.gap.is_none() {
                 (ui::empty("Nobody writes or reads this topic", &html! { "The brokers remember its clients for an hour." }))
             }
         }
     })
+}
+
+/// Says what the totals count, and which brokers they lack.
+fn about_totals(viewer: &Viewer) -> Html {
+    html! {
+        div #about-totals .stack {
+            @for broker in viewer.snapshot.brokers().filter(|broker| broker.is_gone) {
+                (ui::notice(Tone::Warn, &html! {
+                    "Broker " (broker.broker) " does not answer, so the totals lack its share."
+                }))
+            }
+            p.dim {
+                "A total counts since the brokers remember the client. A broker forgets it an hour "
+                "after its last connection, and at a restart."
+            }
+        }
+    }
 }
 
 /// With a `listing`, the headings sort the table.
@@ -163,7 +192,7 @@ fn identity(client: &ShownClient, remarks: &[String]) -> Html {
         small.below {
             @for (index, name) in names.enumerate() { @if index > 0 { " · " } bdi { (ui::name(name)) } }
         }
-        @for refusal in &client.refusals { small.below.wraps { (refusal.with_reason()) } }
+        @for refusal in &client.refusals { small.below.wraps { (ui::prose(&refusal.with_reason())) } }
     }
 }
 
@@ -176,7 +205,7 @@ fn read(client: &ShownClient) -> Html {
 }
 
 fn traffic(rate: Rate, total_bytes: u64) -> Html {
-    html! { (ui::byte_rate(Some(rate))) small.below { (values::size(total_bytes)) } }
+    html! { (ui::byte_rate(Some(rate))) small.below { (values::size(total_bytes)) " total" } }
 }
 
 /// Names the busiest topic, and hints at the others.
