@@ -77,6 +77,7 @@ impl ConsoleArgs {
             origins: Vec::new(),
             path_prefix: PathPrefix::default(),
             hosts: self.listen.iter().map(|address| address.host.clone()).collect(),
+            broker_address: None,
             commands: CommandOptions {
                 broker: connection.broker,
                 security: connection.credentials.words(),

@@ -64,7 +64,7 @@ use std::time::Duration;
 
 use thalweg_auth::Audit;
 use thalweg_cluster::{ClusterChecker, Image};
-use thalweg_config::BrokerConfig;
+use thalweg_config::{Address, BrokerConfig};
 use thalweg_partition::{
     Compactor, Decompressor, DecompressorWorker, KeyIndexer, Maintenance, PartitionTable,
     Regulator, Scrub,
@@ -176,8 +176,11 @@ impl Broker {
         security::check_mode(&listening.config, &membership.metadata.image())?;
         // The cluster may have assigned the id just now.
         let node_id = Some(membership.broker);
-        listening.config =
-            Arc::new(BrokerConfig { node_id, ..BrokerConfig::clone(&listening.config) });
+        // The system may have chosen the port, which the consoles of other brokers link to.
+        let http = listening.config.http_address.as_ref().zip(listening.http_address);
+        let http_address = http.map(|(wanted, bound)| Address::new(&wanted.host, bound.port()));
+        let applied = BrokerConfig { node_id, http_address, ..(*listening.config).clone() };
+        listening.config = Arc::new(applied);
         let Listening { config, clock, metrics, readiness, .. } = &listening;
         let threads = supervised_threads(metrics, readiness);
         let (directories, workers) = run_directories(&dirs, config, clock, metrics, &threads)?;

@@ -60,7 +60,7 @@ impl DisksArgs {
     }
 
     fn table(&self, disk: &ShownDisk) -> Table {
-        let heads = ["topic", "#size", "#share", "#?replicas", "#in 2 min", "#in 30 min"];
+        let heads = ["topic", "#size", "#share", "#?replicas", "#last 2 min", "#last 30 min"];
         let mut table = Table::new(&heads);
         for part in disk.rows(self.all) {
             let label = match (&part.topic, part.remark()) {

@@ -56,6 +56,7 @@ pub(super) fn routes(
         hosts: hosts(config, api, mode),
         origins: config.http_origins.iter().map(|origin| origin.0.clone()).collect(),
         path_prefix: path_prefix(config).map_err(Failure::usage)?,
+        broker_address: api.advertised().first().map(Address::to_string),
         commands: commands::options(config, api),
         decoder,
         stopping: api.stopping(),

@@ -7,7 +7,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use thalweg_client::Client;
-use thalweg_harness::{Broker, Turn, runtime, say, thalweg};
+use thalweg_harness::http::Http;
+use thalweg_harness::{Broker, Turn, runtime, say, thalweg, until_blocking};
 use thalweg_launcher::process::{self, ANY_PORT};
 use thalweg_shutdown::MountedImage;
 
@@ -134,4 +135,46 @@ fn full_disk_serves_reads_and_recovers() {
         "FAULTS full disk: {said}; {stored} records kept and read throughout, writing resumed {} ms after the delete",
         took.as_millis()
     ));
+}
+
+#[test]
+#[ignore = "needs root"]
+fn console_shows_a_full_disk_and_frees_it() {
+    let _turn = Turn::take();
+    let image = MountedImage::create().unwrap();
+    let broker = serve(&image.mount_point().join("data"), &image.beside("broker"));
+    broker.run(&["topic", "create", KEPT, LARGE, "--partitions", "1"]).good();
+    broker.run_with(&["produce", KEPT], b"first record\n").good();
+    let records = format!("{}\n", "x".repeat(100_000)).repeat(200);
+    broker.run_with(&["produce", LARGE, "--compression", "none"], records.as_bytes()).good();
+    let said = stuff(&image.mount_point().join("filler"));
+    assert_eq!(said.kind(), io::ErrorKind::StorageFull, "vacuous: {said}");
+
+    let http = Http::of(&broker);
+    let until_overview_says = |text: &str| {
+        until_blocking(text, || http.get("/").good().text().contains(text));
+    };
+    until_overview_says("The disk of broker 1 is full");
+    let disks = http.get("/disks").good().text();
+    assert!(disks.contains(">full<") && disks.contains("/topics/large"), "{disks}");
+    assert!(http.get("/topics/kept/0/0").good().text().contains("first record"));
+    // The browser sends the same form again, once there is space.
+    let publish = || http.form("/topics/kept/publish", &[("form_token", "t"), ("value", "second")]);
+    publish().failed(507, &["full", "publish-form"]);
+
+    let form = http.get("/topics/large/delete-records?before=end").good().text();
+    let mut fields = hidden_fields(&form);
+    fields.push(("confirm", LARGE));
+    http.form("/topics/large/delete-records", &fields).good();
+    until_overview_says("The cluster is healthy");
+    assert_eq!(publish().status, 303);
+    assert_eq!(broker.run(&["consume", KEPT]).good().stdout, "first record\nsecond\n");
+}
+
+/// The hidden fields of the form that confirms a deletion.
+fn hidden_fields(page: &str) -> Vec<(&str, &str)> {
+    let form = page.split_once(" id=\"delete-form\"").unwrap().1.split_once("</form>").unwrap().0;
+    let inputs = form.split("type=\"hidden\" name=\"").skip(1);
+    let fields = inputs.map(|input| input.split_once("\" value=\"").unwrap());
+    fields.map(|(name, rest)| (name, rest.split_once('"').unwrap().0)).collect()
 }

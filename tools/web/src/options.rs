@@ -28,6 +28,8 @@ pub struct Options {
     pub origins: Vec<String>,
     /// If empty, a proxy's header may name the prefix.
     pub path_prefix: PathPrefix,
+    /// The address by which the cluster lists the serving broker; `None` for another program.
+    pub broker_address: Option<String>,
     pub commands: CommandOptions,
     /// `None` lets each caller decode with the cluster's registry, and with the caller's rights.
     pub decoder: Option<Decoder>,

@@ -2,6 +2,7 @@
 
 mod balancer;
 mod broker;
+mod consoles;
 mod details;
 mod disks;
 mod drain;
@@ -20,6 +21,7 @@ pub use balancer::{
     ShownBalancer, ShownObstacle, balancer_summary, describe_obstacle, obstacle_lines,
 };
 pub use broker::{BrokerDescription, ShownSetting, describe_broker};
+pub use consoles::consoles;
 pub use details::{leaderless_lines, stray_note};
 pub use disks::{DiskList, DiskOrder, DiskPart, DiskPartKind, PartitionSize, ShownDisk, disks};
 pub use drain::{check_drain, drain_warnings, writable_bytes};

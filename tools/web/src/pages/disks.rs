@@ -4,6 +4,7 @@ use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_operations::broker_state::Fullness;
+use thalweg_operations::clock::wall_clock;
 use thalweg_operations::cluster::{self, DiskOrder, DiskPart, DiskPartKind, ShownDisk};
 use thalweg_operations::values::{self, grouped};
 
@@ -70,20 +71,25 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
     for (label, sort) in [("By size", DiskOrder::Size), ("By growth", DiskOrder::Growth)] {
         head = head.tab(label, &Parameters { sort, ..query }.href(), sort == query.sort);
     }
-    if viewer.is_refresh {
-        // Each broker would go through all its replicas for each refresh.
-        return Ok(viewer.page(head, &html! {}));
-    }
     let list = cluster::disks(&viewer.client.admin(), query.broker, query.sort).await?;
+    let head = head.summary(html! { span.dim { "as of " (ui::time(wall_clock())) } });
+    let has_moves = viewer.snapshot.figures.moves.as_ref().is_some_and(|it| !it.moves.is_empty());
     let body = html! {
-        div #disks .stack {
+        div #disks .stack data-live {
+            @if has_moves {
+                (ui::notice(Tone::Plain, &html! {
+                    a href="/moves" { "Moves" } " are copying replicas. The copies count in the sizes, but not in the growth."
+                }))
+            }
             @for warning in &list.warnings {
                 (ui::notice(Tone::Unknown, &ui::prose(&ui::capitalised(warning))))
             }
             @for disk in &list.disks { (section(disk, query)) }
             p.dim {
                 "Sizes include preallocated blocks, and an estimate for each replica's folder. "
-                "Other files are indexes, metadata, stray folders, and those of other programs."
+                "Other files are indexes, metadata, stray folders, and those of other programs. "
+                "The last two columns show the growth, which brokers measure every 20 seconds. It leaves out "
+                "replicas that move or catch up, and begins at zero when the broker restarts."
             }
         }
         (query.command_line().markup(&viewer))
@@ -129,7 +135,7 @@ fn section(disk: &ShownDisk, query: Parameters) -> Html {
                 div.scroll { table {
                     thead { tr {
                         th.grow { "Topic" } th.num { "Size" } th.num.wide { "Share" } th.num.wide { "Replicas" }
-                        th.num { "In\u{a0}2\u{a0}min" } th.num { "In\u{a0}30\u{a0}min" }
+                        th.num { "Last 2\u{a0}min" } th.num { "Last 30\u{a0}min" }
                     } }
                     tbody { @for part in &rows { (row(part, disk.total_bytes, with_all)) } }
                 } }

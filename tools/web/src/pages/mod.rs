@@ -10,6 +10,7 @@ mod assets;
 mod broker;
 mod clients;
 mod command_line;
+mod consoles;
 mod disks;
 mod error;
 mod form;

@@ -72,7 +72,7 @@ fn activity(moves: &Moves) -> Html {
 fn table(moves: &[DescribedMove], page: Option<usize>) -> Html {
     let paging = Paging::new(page, moves.len());
     let table = ui::ColumnTable::new("moves", paging.slice(moves))
-        .column("Partition", "mono", |moving| {
+        .column("Partition", "mono wraps", |moving| {
             let href = format!("{}?tab=partitions", links::topic(&moving.topic));
             html! { a href=(href) { (moving.topic) ":" (moving.partition.get()) } }
         })

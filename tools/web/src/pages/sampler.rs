@@ -254,6 +254,10 @@ impl Worker {
             figures: Arc::clone(&self.monitor.figures),
             sampled_at_ms: self.sampled_at_ms,
             silence: self.monitor.silence.clone(),
+            answered_at: match self.monitor.silence {
+                None => Some(wall_clock()),
+                Some(_) => self.sampler.snapshot().answered_at,
+            },
             groups_unknown: self.monitor.groups_unknown.clone(),
             health: self.monitor.health.clone(),
             refusal: self.refusal.as_ref().map(|(_, message)| message.clone()),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use thalweg_operations::health::{Health, ShownProblem};
 use thalweg_operations::monitor::{Figures, MonitoredBroker};
 use thalweg_operations::values::count;
+use thalweg_protocol::TimestampMs;
 
 use super::ui::{self, Tone};
 
@@ -16,6 +17,8 @@ pub(crate) struct Snapshot {
     pub(super) sampled_at_ms: i64,
     /// The reason why the latest round has failed. The figures are then those of an earlier round.
     pub(crate) silence: Option<String>,
+    /// The time of the latest round that has succeeded.
+    pub(super) answered_at: Option<TimestampMs>,
     /// Explanations why some groups are missing.
     pub(crate) groups_unknown: Vec<String>,
     /// The refusal, if this user may not describe the cluster. The figures then have only topics

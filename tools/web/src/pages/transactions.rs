@@ -55,13 +55,15 @@ fn is_old(transaction: &ShownTransaction) -> bool {
 fn table(transactions: &[ShownTransaction], page: Option<usize>) -> Html {
     let paging = Paging::new(page, transactions.len());
     let table = ui::ColumnTable::new("transactions", paging.slice(transactions))
-        .column("Transactional id", "mono", |transaction| ui::name(&transaction.transactional_id))
+        .column("Transactional id", "mono grow", |transaction| {
+            ui::name(&transaction.transactional_id)
+        })
         .column("State", "", |transaction| {
             ui::badge(if is_old(transaction) { Tone::Warn } else { Tone::Plain }, transaction.state)
         })
         .column("Age", "num", ShownTransaction::age)
         .column("Timeout", "num wide", ShownTransaction::timeout)
         .column("Producer", "num wide", |transaction| html! { (transaction.producer) })
-        .column("Partitions", "mono grow", ShownTransaction::partition_names);
+        .column("Partitions", "mono wraps", ShownTransaction::partition_names);
     html! { (table) (paging.links(|page| format!("/transactions?page={page}"))) }
 }

@@ -8,12 +8,14 @@ use axum::response::{IntoResponse, Response};
 use maud::{Html, html};
 use thalweg_client::Client;
 use thalweg_client::access::Operation;
+use thalweg_operations::clock::wall_clock;
 use thalweg_operations::monitor::{Metric, Series};
 use thalweg_registry_client::{Decoder, Registry};
 
+use super::consoles;
 use super::sampler::Sampler;
 use super::snapshot::Snapshot;
-use super::ui::{PageHead, Section, Sidebar, Tone, Updates};
+use super::ui::{self, PageHead, PageSource, Section, Sidebar, Tone, Updates};
 use crate::caller::Caller;
 use crate::credentials::random_token;
 use crate::error::HttpError;
@@ -34,7 +36,7 @@ pub(crate) struct Viewer {
     pub(crate) is_refresh: bool,
     /// The form to which the page responds.
     pub(super) form: Option<SentForm>,
-    footer: ResultFooter,
+    footer: Option<ResultFooter>,
     /// The token of the forms on this page.
     token: String,
     caller: Caller,
@@ -44,7 +46,7 @@ pub(crate) struct Viewer {
 impl Viewer {
     /// The whole document.
     pub(crate) fn page(&self, page: PageHead, body: &Html) -> Response {
-        let body = html! { (with_token(body, &self.token)) (self.footer.0) };
+        let body = html! { (with_token(body, &self.token)) (self.footer()) };
         let updates = if self.form.is_some() { Updates::HeadOnly } else { Updates::All };
         page.render(&self.sidebar(), updates, &body).into_response()
     }
@@ -76,6 +78,14 @@ impl Viewer {
         self.sampler.resample().await;
     }
 
+    /// The time of the page, which holds for all parts that do not update themselves.
+    fn footer(&self) -> Html {
+        self.footer.clone().map_or_else(
+            || html! { p #page-time .dim { "Loaded at " (ui::time(wall_clock())) "." } },
+            |footer| footer.0,
+        )
+    }
+
     fn sidebar(&self) -> Sidebar<'_> {
         let figures = &self.snapshot.figures;
         let tone = self.snapshot.verdict().0;
@@ -85,6 +95,9 @@ impl Viewer {
             Tone::Bad => "Failing",
             Tone::Plain | Tone::Unknown => "Unknown",
         };
+        let address = self.web.options().broker_address.as_ref();
+        let own = figures.brokers.iter().find(|it| Some(&it.address) == address);
+        let broker = own.map(|it| it.broker);
         Sidebar {
             counts: vec![
                 (Section::Topics, figures.topics.iter().filter(|it| !it.internal).count()),
@@ -97,6 +110,11 @@ impl Viewer {
             user: self.caller.user(),
             hides_cluster: self.snapshot.refusal.is_some(),
             is_read_only: !self.may_change,
+            source: PageSource {
+                broker,
+                other_consoles: consoles::of_others(&self.caller, &self.snapshot, broker),
+                old_figures: self.snapshot.silence.as_ref().and(self.snapshot.answered_at),
+            },
         }
     }
 }
@@ -115,7 +133,7 @@ impl FromRequestParts<Web> for Viewer {
             may_change: web.allows_changes(),
             is_refresh: parts.headers.contains_key("thalweg-refresh"),
             form: parts.extensions.get().cloned(),
-            footer: parts.extensions.get().cloned().unwrap_or_default(),
+            footer: parts.extensions.get().cloned(),
             token: random_token()?,
             caller,
             sampler,

@@ -2,6 +2,7 @@
 //! says, each shown command does the same, and hostile names and values stay text.
 
 mod access;
+mod ages;
 mod diagnosis;
 mod disks;
 mod full_disk;

@@ -7,6 +7,14 @@ const DEADLINE_MS = 10000;
 /** The result of a form updates only its head and the sidebar, from this address. */
 const headSource = document.querySelector("main")?.dataset.url;
 
+const hasFigures = document.querySelector("main[data-refresh] [data-live]:not(#offline)") !== null;
+
+/** A page without figures updates only the cluster's health, from the overview. */
+const overview = document.querySelector("#health a")?.getAttribute("href");
+
+const updatesAll = hasFigures && !headSource;
+const UPDATED = updatesAll ? "*" : hasFigures ? "header.head, aside.sidebar, #offline" : "#health, #offline";
+
 /** The request under way. A newer request cancels it. @type {AbortController | null} */
 let pending = null;
 let updatedAt = new Date();
@@ -17,47 +25,61 @@ export async function refresh() {
   const own = (pending = new AbortController());
   try {
     const signal = AbortSignal.any([own.signal, AbortSignal.timeout(DEADLINE_MS)]);
-    const response = await fetch(headSource ?? location.href, { headers: { "Thalweg-Refresh": "1" }, signal });
+    const source = hasFigures ? headSource : overview;
+    const response = await fetch(source ?? location.href, { headers: { "Thalweg-Refresh": "1" }, signal });
     if (response.redirected && new URL(response.url).pathname.endsWith("/login")) {
-      location.assign(response.url);
+      // Other pages may have a password that was shown once, or text that somebody has typed.
+      if (updatesAll) location.assign(response.url);
+      else announce("Your login has ended");
       return;
     }
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
     if (response.ok) update(page);
-    else announce(page.getElementById("error")?.textContent ?? `The broker answers with status ${response.status}.`);
+    // A proxy answers for a server that it cannot reach, and has no page of ours.
+    else announce(page.getElementById("error")?.textContent);
   } catch {
-    if (!own.signal.aborted) announce(`The broker does not answer. The figures are from ${updatedAt.toLocaleTimeString()}.`);
+    if (!own.signal.aborted) announce();
   } finally {
     if (pending === own) pending = null;
   }
 }
 
-/** Shows why the page is not current, or nothing for an empty text. @param {string} text */
-function announce(text) {
+/**
+ * Shows why the page is not current, and withdraws its claims about health. The next update restores them.
+ * @param {string} [reason] Left out if the server of the page is silent.
+ */
+function announce(reason) {
   const banner = document.getElementById("offline");
-  if (!banner || banner.textContent === text) return;
-  banner.textContent = text;
-  banner.hidden = text === "";
-  // The next update restores the badge.
+  const line = document.getElementById("offline-reason");
+  if (!banner || !line) return;
+  const headline = (reason ?? banner.dataset.silent ?? "").trim().replace(/\.$/, "");
+  const age = `This page is from ${updatedAt.toLocaleTimeString()}.`;
+  if (line.textContent === `${headline}. ${age}`) return;
+  line.textContent = `${headline}. ${age}`;
+  banner.hidden = false;
   const health = document.querySelector("#health .badge");
-  if (health && text !== "") {
-    health.setAttribute("data-tone", "unknown");
-    health.textContent = "Unknown";
-  }
+  health?.setAttribute("data-tone", "unknown");
+  health?.replaceChildren("Unknown");
+  const verdict = updatesAll ? document.getElementById("verdict") : null;
+  /** @param {string} selector */
+  const copies = (selector) => [...banner.querySelectorAll(selector)].flatMap((it) => [...it.cloneNode(true).childNodes]);
+  verdict?.setAttribute("data-tone", "unknown");
+  verdict?.querySelector(".icon")?.replaceChildren(...copies(".icon"));
+  verdict?.querySelector("h2")?.replaceChildren(headline);
+  verdict?.querySelector(".detail")?.replaceChildren(`${age} `, ...copies("#consoles"));
 }
 
 /** @param {Document} page */
 function update(page) {
   const focused = document.activeElement;
   for (const element of document.querySelectorAll("[data-live]:not([data-live] *)")) {
-    if (headSource && !element.closest("header.head, aside.sidebar")) continue;
+    if (!element.closest(UPDATED)) continue;
     const fresh = page.getElementById(element.id);
     if (fresh) morph(element, fresh);
   }
   // A row that has moved has lost the focus.
   if (focused instanceof HTMLElement && focused !== document.activeElement) focused.focus({ preventScroll: true });
-  updatedAt = new Date();
-  announce("");
+  if (updatesAll) updatedAt = new Date();
   document.dispatchEvent(new Event("refreshed"));
 }
 
@@ -114,8 +136,7 @@ function morphChildren(parent, fresh) {
 }
 
 function tick() {
-  const isLive = document.querySelector("main[data-refresh] [data-live]") !== null;
-  if (isLive && !document.hidden && !pending) void refresh();
+  if ((hasFigures || overview) && !document.hidden && !pending) void refresh();
 }
 
 setInterval(tick, INTERVAL_MS);

@@ -3,6 +3,7 @@
 use maud::{DOCTYPE, Html, html};
 
 use super::icon::{Icon, icon, logo};
+use super::offline::PageSource;
 use super::parts::{Tone, badge};
 use super::text::{name, plain_name};
 use crate::pages::assets;
@@ -47,7 +48,7 @@ const SECTIONS: [Link; 10] = [
     Link { section: Section::Clients, label: "Clients", href: "/clients", icon: Icon::Clients },
 ];
 
-/// The parts of the sidebar that depend on the viewer.
+/// The parts of the sidebar and the banner that depend on the viewer.
 #[derive(Debug, Default)]
 pub(crate) struct Sidebar<'a> {
     pub(crate) counts: Vec<(Section, usize)>,
@@ -57,6 +58,7 @@ pub(crate) struct Sidebar<'a> {
     /// Whether to leave out the sections that need the right to describe the cluster.
     pub(crate) hides_cluster: bool,
     pub(crate) is_read_only: bool,
+    pub(crate) source: PageSource,
 }
 
 /// The elements with `data-live` that the script keeps up to date.
@@ -134,7 +136,7 @@ impl PageHead {
             a.skip href="#main" { "Skip to the content" }
             (self.sidebar(sidebar))
             main #main data-refresh[is_live] data-url=[head_source] {
-                div #offline role="status" hidden {}
+                (sidebar.source.banner())
                 (self.head())
                 (body)
             }

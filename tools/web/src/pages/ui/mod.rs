@@ -10,6 +10,7 @@ mod icon;
 mod layout;
 pub(crate) mod links;
 mod listing;
+mod offline;
 mod parts;
 mod plot;
 mod settings;
@@ -22,8 +23,9 @@ pub(crate) use health::{group_state, problem, strip, topic_health, topic_marks, 
 pub(crate) use icon::{Icon, icon, logo};
 pub(crate) use layout::{PageHead, Section, Sidebar, Updates, document};
 pub(crate) use listing::{FilterAndOrder, Paging};
+pub(crate) use offline::PageSource;
 pub(crate) use parts::{Tone, badge, command_line, empty, link, meter, notice, section, verdict};
 pub(crate) use settings::{SettingRow, settings_table};
 pub(crate) use table::ColumnTable;
-pub(crate) use text::{Sizes, age, byte_rate, capitalised, name, number, prose, rate, size};
+pub(crate) use text::{Sizes, age, byte_rate, capitalised, name, number, prose, rate, size, time};
 pub(crate) use thalweg_operations::values::{distance, shell_word as quote};

@@ -5,6 +5,8 @@ use std::time::Duration;
 use maud::{Html, html};
 use thalweg_operations::monitor::{MonitoredTopic, Rate};
 use thalweg_operations::values::{self, is_invisible};
+use thalweg_protocol::TimestampMs;
+use thalweg_units::timestamp;
 
 /// Stands for a figure that is not known.
 pub(super) const UNKNOWN: &str = "–";
@@ -118,6 +120,12 @@ impl Sizes {
 pub(crate) fn age(ms: Option<i64>) -> String {
     let ms = ms.and_then(|ms| u64::try_from(ms).ok());
     or_unknown(ms.map(|ms| values::age(Duration::from_millis(ms))))
+}
+
+/// Such as `2030-01-31 12:30:00 UTC`.
+pub(crate) fn time(time: TimestampMs) -> String {
+    let printed = timestamp::print(time).replace('T', " ");
+    format!("{} UTC", printed.split('.').next().unwrap_or_default())
 }
 
 pub(crate) fn rate(rate: Option<Rate>) -> String {
