@@ -81,6 +81,22 @@ struct VersionEncoder {
     encoder: Encoder,
 }
 
+/// A key or a value for a person to edit.
+#[derive(Debug)]
+pub struct SchemaExample {
+    pub json: String,
+    /// The reason why the schema refuses the example as it is. No text is derived from a `pattern`.
+    pub refusal: Option<String>,
+}
+
+impl SchemaExample {
+    fn of(version: &VersionEncoder) -> Option<Self> {
+        let json = version.encoder.example()?;
+        let refusal = version.encoder.encode(version.id, json.as_bytes()).err();
+        Some(Self { json, refusal })
+    }
+}
+
 impl EncoderCache {
     /// Asks the cluster's registry each time, so that the latest version and the client's rights
     /// apply.
@@ -164,14 +180,12 @@ impl Encoders {
         warnings
     }
 
-    /// A key for a person to edit, as JSON.
-    pub fn key_example(&self) -> Option<String> {
-        self.key.as_ref()?.encoder.example()
+    pub fn key_example(&self) -> Option<SchemaExample> {
+        self.key.as_deref().and_then(SchemaExample::of)
     }
 
-    /// The same for a value.
-    pub fn value_example(&self) -> Option<String> {
-        self.value.as_ref()?.encoder.example()
+    pub fn value_example(&self) -> Option<SchemaExample> {
+        self.value.as_deref().and_then(SchemaExample::of)
     }
 
     pub(super) const fn encodes_keys(&self) -> bool {

@@ -30,7 +30,7 @@ pub use body::{Body, BodyFormat};
 pub use check::{TopicRules, record_bytes_max};
 pub use delivery::{FailedLines, Publication, Published, StoredRecords};
 pub use draft::{Draft, Header, Meanings};
-pub use encoding::{EncoderCache, Encoders, SchemaOptions, Spellings};
+pub use encoding::{EncoderCache, Encoders, SchemaExample, SchemaOptions, Spellings};
 pub use fields::FieldPath;
 pub use format_warnings::{SAMPLE_LINES, check_lines, warning_about_lines};
 pub use json::spellings_of_line;

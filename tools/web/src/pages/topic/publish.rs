@@ -6,7 +6,8 @@ use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::{Delivered, Isolation};
 use thalweg_operations::publish::{
-    Draft, EncoderCache, LineFormat, PlainParts, Publisher, missed_key, missing_schema,
+    Draft, EncoderCache, LineFormat, PlainParts, Publisher, SchemaExample, missed_key,
+    missing_schema,
 };
 use thalweg_operations::read::{self, Encoding, RecordAddress};
 use thalweg_operations::schemas::subjects_of_topic;
@@ -43,8 +44,8 @@ struct Parameters {
 /// The subjects of the topic, and examples of those that the form names.
 struct SchemaOffers {
     subjects: Vec<String>,
-    key_example: Option<String>,
-    value_example: Option<String>,
+    key_example: Option<SchemaExample>,
+    value_example: Option<SchemaExample>,
 }
 
 impl SchemaOffers {
@@ -53,7 +54,10 @@ impl SchemaOffers {
         let options = fields.schemas().unwrap_or_default();
         let encoders = caller.cached::<EncoderCache>().get(caller.client(), &options).await;
         let encoders = encoders.unwrap_or_default();
-        let on_one_line = |example: String| example.lines().map(str::trim).collect();
+        let on_one_line = |example: SchemaExample| SchemaExample {
+            json: example.json.lines().map(str::trim).collect(),
+            ..example
+        };
         let key_example = encoders.key_example().map(on_one_line);
         Self { subjects, key_example, value_example: encoders.value_example() }
     }
@@ -104,9 +108,7 @@ async fn publish(
     Form(fields): Form<DraftFields>,
 ) -> Response {
     match send(&viewer, &caller, &topic, &fields).await {
-        Ok(Delivered { partition, offset, .. }) => {
-            Redirect::to(&links::record(&topic, partition.get(), offset.get())).into_response()
-        }
+        Ok(delivered) => published(&viewer, &topic, &delivered).await,
         Err(error) => {
             let notice = html! {
                 (form::error(Some(&error)))
@@ -134,6 +136,29 @@ async fn publish(
             form::with_status(page(&viewer, &topic, &fields, &offers, &notice), Some(&error))
         }
     }
+}
+
+/// Leads to the record, unless its page would be an error, as for a user who may only write.
+async fn published(viewer: &Viewer, topic: &str, delivered: &Delivered) -> Response {
+    let partition = delivered.partition.get();
+    let offset = delivered.offset.get();
+    let isolation = Isolation::ReadUncommitted;
+    let Err(failure) = read::record(&viewer.client, topic, partition, offset, isolation).await
+    else {
+        return Redirect::to(&links::record(topic, partition, offset)).into_response();
+    };
+    let reason = HttpError::from(failure).message;
+    let done =
+        html! { "The record is stored in partition " (partition) ", at offset " (offset) "." };
+    let body = html! {
+        div.stack {
+            div #done role="status" { (ui::notice(Tone::Good, &done)) }
+            p.dim { "It cannot be shown here: " (ui::prose(&reason)) }
+            p { a #publish-again href={ (links::topic(topic)) "/publish" } { "Publish another record" } }
+        }
+    };
+    let head = PageHead::new(Section::Topics, "Publish a record").crumb("Topics", "/topics");
+    viewer.page(head.crumb(topic, &links::topic(topic)), &body)
 }
 
 async fn send(
@@ -234,11 +259,16 @@ fn schema_fields(fields: &DraftFields, subjects: &[String]) -> Html {
 }
 
 /// The style sheet shows the button only while the field above it is empty.
-fn example_button(field: &str, subject: &str) -> Html {
+fn example_button(field: &str, subject: &str, example: &SchemaExample) -> Html {
     html! {
         div.example {
             button id={ (field) "-example" } type="button" data-example-for=(field) { "Use this example" }
-            small.dim { "It follows the schema of " (ui::name(subject.trim())) "." }
+            small.dim id={ (field) "-example-note" } {
+                @match &example.refusal {
+                    None => { "It follows the schema of " (ui::name(subject.trim())) "." }
+                    Some(refusal) => { "Edit it to fit the schema of " (ui::name(subject.trim())) ": " (ui::name(refusal)) }
+                }
+            }
         }
     }
 }
@@ -259,17 +289,17 @@ fn page(
             label.field {
                 span { "Key" }
                 input #publish-key .mono name="key" value=(fields.key) autocomplete="off"
-                    placeholder=(offers.key_example.as_deref().unwrap_or("none"));
+                    placeholder=(offers.key_example.as_ref().map_or("none", |example| example.json.as_str()));
             }
-            @if offers.key_example.is_some() { (example_button("publish-key", &fields.key_schema)) }
+            @if let Some(example) = &offers.key_example { (example_button("publish-key", &fields.key_schema, example)) }
             label.field {
                 span { "Value" }
                 textarea #publish-value .mono name="value" rows="10" spellcheck="false" autofocus
-                    placeholder=[&offers.value_example] {
+                    placeholder=[offers.value_example.as_ref().map(|example| &example.json)] {
                     (form::area_text(&fields.value))
                 }
             }
-            @if offers.value_example.is_some() { (example_button("publish-value", &fields.value_schema)) }
+            @if let Some(example) = &offers.value_example { (example_button("publish-value", &fields.value_schema, example)) }
             label.check {
                 input type="checkbox" name="tombstone" checked[fields.tombstone];
                 "No value: a tombstone, which deletes the key from a compacted topic"
