@@ -4,13 +4,13 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::groups::{self, OffsetDeletion, QueueSettings, TopicScope};
+use thalweg_operations::groups::{GroupDeletion, OffsetDeletion, QueueSettings, TopicScope};
 use thalweg_operations::trash;
 use thalweg_operations::values::{count, printable};
 
 use super::kinds::Kinds;
 use crate::complete;
-use crate::confirm::confirm;
+use crate::confirm::{as_previewed, confirm};
 use crate::connect::Connect;
 
 /// Options of `thalweg group delete`.
@@ -47,30 +47,27 @@ impl DeleteArgs {
     pub(crate) async fn run(self, kinds: Kinds, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
         kinds.check(&admin, &self.group).await?;
-        let is_queue = groups::is_queue(&admin, &self.group).await?;
+        let plan = || GroupDeletion::plan(&admin, &self.group);
+        let mut deletion = plan().await?;
         if !self.yes {
-            // Report a misspelt name before asking for confirmation.
-            let details = admin.describe_group_or_queue(&self.group).await?;
-            let shown = groups::committed(&details.group).len();
-            if shown == 0
+            if deletion.offsets == 0
                 && let Some(warning) = trash::hidden_offsets_warning(&admin).await
             {
                 console.note(&format!("warning: {warning}"));
             }
-            let mut offsets = count(shown, "offset");
-            if details.hidden_topics > 0 {
-                offsets = format!("{offsets} and {}", hidden_offsets(details.hidden_topics));
-            }
-            if is_queue {
-                offsets += " (retention then deletes its unfinished jobs, too)";
-            }
-            let noun = if is_queue { "queue" } else { "group" };
-            let what = format!("{noun} {} with its {offsets}", printable(&self.group));
-            confirm(console, &what, kinds.noun(), &self.group)?;
+            let ask = |deletion: &GroupDeletion| {
+                deletion.check_idle()?;
+                confirm(console, &deletion.subject(), kinds.noun(), &self.group)
+            };
+            deletion = as_previewed(console, deletion, plan, ask).await?;
         }
-        let done = groups::delete(&admin, &self.group).await?;
+        let is_queue = deletion.unfinished_jobs.is_some();
+        let done = deletion.execute(&admin).await?;
         if let Some(topics) = done.hidden_topics {
-            console.note(&format!("note: this has also deleted {}", hidden_offsets(topics)));
+            console.note(&format!(
+                "note: this has also deleted its progress in {} that this user may not describe",
+                count(topics, "topic")
+            ));
         }
         if is_queue
             && let Ok(settings) = QueueSettings::find(&admin, &self.group).await
@@ -89,19 +86,19 @@ impl DeleteArgs {
     }
 }
 
-fn hidden_offsets(topics: u32) -> String {
-    format!("its progress in {} that this user may not describe", count(topics, "topic"))
-}
-
 impl DeleteOffsetsArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let deletion = OffsetDeletion::plan(&admin, &self.group, &self.topics).await?;
-        let offsets = count(deletion.offsets, "offset");
-        let what = format!("{offsets} of group {}", printable(&self.group));
+        let plan = || OffsetDeletion::plan(&admin, &self.group, &self.topics);
+        let subject = |deletion: &OffsetDeletion| {
+            format!("{} of group {}", count(deletion.offsets, "offset"), printable(&self.group))
+        };
+        let mut deletion = plan().await?;
         if !self.yes {
-            confirm(console, &what, "group", &self.group)?;
+            let ask = |it: &OffsetDeletion| confirm(console, &subject(it), "group", &self.group);
+            deletion = as_previewed(console, deletion, plan, ask).await?;
         }
+        let what = subject(&deletion);
         let done = deletion.execute(&admin).await?;
         if console.is_json() {
             return console.json(&done);

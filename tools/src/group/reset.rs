@@ -11,6 +11,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{self, ResetPlan, ResetTarget, TopicScope, moment, offset, shift};
 use thalweg_operations::read::StartFrom;
 use thalweg_operations::values::{self, grouped};
+use thalweg_units::timestamp;
 
 use super::file;
 use crate::complete;
@@ -135,6 +136,13 @@ impl ResetArgs {
         }
         // Print the table first, since the note refers to it.
         console.flush()?;
+        if let Some(moment) = plan.moment {
+            let moment = timestamp::print(moment);
+            console.note(&format!("note: these are the first records from {moment} on"));
+        }
+        if plan.is_queue {
+            console.note(&plan.effect());
+        }
         if self.execute {
             console.note(&format!(
                 "committed the new offsets of group {} in {}",

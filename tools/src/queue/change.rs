@@ -5,13 +5,15 @@ use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::queues::{self, QueueChange, QueueDone, QueueOptions, QueueRequest};
+use thalweg_operations::queues::{
+    self, GroupConversion, QueueChange, QueueDone, QueueOptions, QueueRequest,
+};
 use thalweg_operations::topics::Quantity;
 use thalweg_operations::{Warned, values};
 
 use super::target::QueueNameArgs;
 use crate::complete;
-use crate::confirm::consent_to;
+use crate::confirm::{as_previewed, ask_about, consent_to};
 use crate::connect::Connect;
 
 /// Options of `thalweg queue create`.
@@ -26,6 +28,9 @@ pub(crate) struct CreateArgs {
     /// not changed, unless a share consumer has created it
     #[arg(long)]
     if_not_exists: bool,
+    /// Do not ask for confirmation if a consumer group of this name becomes the queue
+    #[arg(short, long)]
+    yes: bool,
     #[command(flatten)]
     connect: Connect,
 }
@@ -73,7 +78,8 @@ struct SharedArgs {
     /// new queue: 30s)
     #[arg(long, value_name = "TIME")]
     lock: Option<String>,
-    /// The delay after the first failed attempt; it doubles with each attempt (a new queue: 1s)
+    /// The delay after the first failed attempt; it doubles with each attempt, up to 15min or to
+    /// this time (a new queue: 1s)
     #[arg(long, value_name = "TIME")]
     backoff: Option<String>,
     /// The topic for records that are rejected or out of attempts; it is created if necessary (a
@@ -90,9 +96,19 @@ struct SharedArgs {
 
 impl CreateArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let Self { group, options, if_not_exists, connect } = self;
+        let Self { group, options, if_not_exists, yes, connect } = self;
         let request = QueueRequest { group, if_not_exists, options: options.into() };
-        let done = queues::create(&connect.client()?.admin(), &request).await?;
+        request.check()?;
+        let admin = connect.client()?.admin();
+        if !yes {
+            let find = || GroupConversion::find(&admin, &request.group);
+            let conversion = find().await?;
+            if !conversion.losses.is_empty() {
+                let ask = |conversion: &GroupConversion| ask_about(console, &conversion.losses);
+                as_previewed(console, conversion, find, ask).await?;
+            }
+        }
+        let done = queues::create(&admin, &request).await?;
         let heading = if done.result.created { "created" } else { "kept the existing" };
         show(heading, &done, console)
     }

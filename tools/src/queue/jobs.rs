@@ -113,7 +113,8 @@ fn table(jobs: &[ListedJob]) -> Table {
     let mut table = Table::new(&["job", "key", "state", "#attempts", "#blocks", "time", "~note"]);
     let now = wall_clock();
     for job in jobs {
-        let notes = [job.redriven.then_some("redriven"), job.key.key_note.as_deref()];
+        let redriven = job.redriven.then_some("redriven");
+        let notes = [redriven, job.last_error.as_deref(), job.key.key_note.as_deref()];
         table.row([
             job.job.clone(),
             job.key.key.clone().unwrap_or_else(|| "-".to_owned()),

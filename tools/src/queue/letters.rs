@@ -89,13 +89,14 @@ impl LettersArgs {
 fn table(letters: &[ListedLetter]) -> Table {
     let mut table = Table::new(&["letter", "?time", "job", "key", "#attempts", "~reason"]);
     for letter in letters {
+        let redriven = if letter.redriven == Some(true) { "redriven; " } else { "" };
         table.row([
             letter.letter.clone(),
             timestamp::print(TimestampMs::new(letter.timestamp)),
             letter.job.clone(),
             letter.key.key.clone().unwrap_or_else(|| "-".to_owned()),
             letter.attempts.to_string(),
-            letter.reason.clone(),
+            format!("{redriven}{}", letter.reason),
         ]);
     }
     table

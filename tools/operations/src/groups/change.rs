@@ -1,17 +1,24 @@
 //! Commits and deletes offsets, and deletes groups.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, CommitError, CommitOffset, ErrorCode, PartitionIndex};
+use thalweg_client::{
+    Admin, CommitError, CommitOffset, DescribedMember, ErrorCode, GroupDetails, PartitionIndex,
+};
 use thalweg_config::GroupSettings;
 
-use super::offsets::{Offsets, committed};
+use super::offsets::{Offsets, committed, fingerprint};
 use super::scope::TopicScope;
 use super::settings::QueueSettings;
+use super::show;
 use crate::failure::Failure;
+use crate::failure_kind::FailureKind;
+use crate::preview::{Fingerprint, Preview};
+use crate::values;
 
 /// The confirmation of a change to a group.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -79,13 +86,107 @@ pub async fn alter(
     Ok(AlteredGroup { group: group.to_owned(), settings: settings.changed_values() })
 }
 
+/// Fails if the group has members. `verb` names the step that they prevent.
+pub(super) fn check_idle(
+    group: &str,
+    members: &[DescribedMember],
+    verb: &str,
+) -> Result<(), Failure> {
+    let left_ms =
+        |it: &DescribedMember| u64::from(it.session_timeout_ms).saturating_sub(it.heartbeat_age_ms);
+    let Some(left_ms) = members.iter().map(left_ms).max() else { return Ok(()) };
+    let left = values::age(Duration::from_millis(left_ms));
+    let text = format!(
+        "group {} has active members: {}; end them first, then {verb}: nothing was changed",
+        values::printable(group),
+        show::listed(members)
+    );
+    let hint =
+        format!("a member that has crashed stays until its session expires, in at most {left}");
+    Err(Failure::new(FailureKind::Refused(ErrorCode::GroupNotEmpty), text).with_hint(hint))
+}
+
 /// Deletes a group without members, and all its offsets.
 pub async fn delete(admin: &Admin, group: &str) -> Result<GroupDone, Failure> {
-    let details = admin.describe_group_or_queue(group).await?;
-    let offsets = committed(&details.group).len();
-    let hidden_topics = Some(details.hidden_topics).filter(|count| *count > 0);
-    admin.delete_group(group).await?;
-    Ok(GroupDone { group: group.to_owned(), done: "deleted", offsets, hidden_topics })
+    GroupDeletion::plan(admin, group).await?.execute(admin).await
+}
+
+/// A planned deletion of a group or a queue.
+#[derive(Debug)]
+pub struct GroupDeletion {
+    group: String,
+    /// The number of its offsets, without those in hidden and deleted topics.
+    pub offsets: usize,
+    /// The number of its topics that the user may not describe.
+    pub hidden_topics: u32,
+    /// `None` for a consumer group.
+    pub unfinished_jobs: Option<u64>,
+    members: Vec<DescribedMember>,
+    progress: Fingerprint,
+}
+
+impl Preview for GroupDeletion {
+    fn fingerprint(&self) -> Fingerprint {
+        let has_jobs = self.unfinished_jobs.map(|jobs| jobs > 0);
+        Fingerprint::of(&(self.progress, self.hidden_topics, has_jobs))
+    }
+}
+
+impl GroupDeletion {
+    pub async fn plan(admin: &Admin, group: &str) -> Result<Self, Failure> {
+        Ok(Self::of(&admin.describe_group_or_queue(group).await?))
+    }
+
+    pub(super) fn of(details: &GroupDetails) -> Self {
+        let unfinished_jobs = details.queue.as_ref().map(|partitions| {
+            partitions
+                .iter()
+                .map(|it| it.ready + it.locked + it.delayed + it.waiting + it.dead)
+                .sum()
+        });
+        Self {
+            group: details.group.group.clone(),
+            offsets: committed(&details.group).len(),
+            hidden_topics: details.hidden_topics,
+            unfinished_jobs,
+            members: details.group.members.clone(),
+            progress: fingerprint(&details.group),
+        }
+    }
+
+    /// `queue` or `group`.
+    pub const fn noun(&self) -> &'static str {
+        if self.unfinished_jobs.is_some() { "queue" } else { "group" }
+    }
+
+    /// Such as `group alerts with its 4 offsets`.
+    pub fn subject(&self) -> String {
+        let hidden = match self.hidden_topics {
+            0 => String::new(),
+            topics => format!(
+                " and its progress in {} that this user may not describe",
+                values::count(topics, "topic")
+            ),
+        };
+        let jobs = self.unfinished_jobs.filter(|jobs| *jobs > 0).map_or_default(|jobs| {
+            format!(" (retention then deletes its {}, too)", values::count(jobs, "unfinished job"))
+        });
+        let name = values::printable(&self.group);
+        let offsets = values::count(self.offsets, "offset");
+        format!("{} {name} with its {offsets}{hidden}{jobs}", self.noun())
+    }
+
+    /// Fails if the group has members.
+    pub fn check_idle(&self) -> Result<(), Failure> {
+        check_idle(&self.group, &self.members, "delete")
+    }
+
+    pub async fn execute(self, admin: &Admin) -> Result<GroupDone, Failure> {
+        self.check_idle()?;
+        admin.delete_group(&self.group).await?;
+        let hidden_topics = Some(self.hidden_topics).filter(|count| *count > 0);
+        Ok(GroupDone { group: self.group, done: "deleted", offsets: self.offsets, hidden_topics })
+    }
 }
 
 /// A planned deletion of some offsets of a group.
@@ -95,6 +196,13 @@ pub struct OffsetDeletion {
     topics: Vec<(String, Vec<PartitionIndex>)>,
     /// The number of selected partitions that have an offset.
     pub offsets: usize,
+    fingerprint: Fingerprint,
+}
+
+impl Preview for OffsetDeletion {
+    fn fingerprint(&self) -> Fingerprint {
+        self.fingerprint
+    }
 }
 
 impl OffsetDeletion {
@@ -105,16 +213,19 @@ impl OffsetDeletion {
         scopes: &'a [TopicScope],
     ) -> BoxFuture<'a, Result<Self, Failure>> {
         Box::pin(async move {
-            let known = committed(&admin.describe_group(group).await?);
-            let mut topics = Vec::new();
-            for scope in scopes {
-                let partitions = scope.partitions_of(&admin.describe_topic(&scope.topic).await?)?;
-                topics.push((scope.topic.clone(), partitions));
-            }
-            let selected = known.keys().filter(|(topic, partition)| {
+            let mut selected = committed(&admin.describe_group(group).await?);
+            selected.retain(|(topic, partition), _| {
                 scopes.iter().any(|it| it.contains(topic, *partition))
             });
-            Ok(Self { group: group.to_owned(), topics, offsets: selected.count() })
+            let mut topics = Vec::new();
+            let mut ids = Vec::new();
+            for scope in scopes {
+                let topic = admin.describe_topic(&scope.topic).await?;
+                topics.push((scope.topic.clone(), scope.partitions_of(&topic)?));
+                ids.push(topic.id);
+            }
+            let fingerprint = Fingerprint::of(&(ids, &selected));
+            Ok(Self { group: group.to_owned(), topics, offsets: selected.len(), fingerprint })
         })
     }
 

@@ -4,6 +4,7 @@
 mod change;
 mod csv;
 mod describe;
+mod effect;
 mod lag;
 mod list;
 mod offsets;
@@ -14,13 +15,15 @@ mod scope;
 mod settings;
 mod show;
 
-pub use change::{AlteredGroup, GroupDone, OffsetDeletion, alter, commit, delete};
+pub use change::{AlteredGroup, GroupDeletion, GroupDone, OffsetDeletion, alter, commit, delete};
 pub use csv::{parse_offsets, print_offsets};
 pub use describe::{
     GroupDescription, GroupMember, GroupPartition, Inspected, TopicPartitions, inspect, is_queue,
 };
+pub use effect::ResetEffect;
 pub use lag::{Lag, behind};
 pub use list::{GroupOrder, GroupSummary, list, parse_state};
+pub(crate) use offsets::fingerprint;
 pub use offsets::{Offsets, committed, offsets};
 pub use position::{moment, offset, reset_position, shift};
 pub use prune::{PruneFilter, Pruning, UnusedGroup};

@@ -7,6 +7,7 @@ use thalweg_client::{
 };
 
 use crate::failure::Failure;
+use crate::preview::Fingerprint;
 
 /// Offsets by topic and partition.
 pub type Offsets = BTreeMap<(String, PartitionIndex), Offset>;
@@ -39,4 +40,10 @@ pub async fn offsets(admin: &Admin, group: &str) -> Result<Offsets, Failure> {
         .into_iter()
         .map(|entry| ((entry.topic.to_string(), entry.partition), entry.offset))
         .collect())
+}
+
+/// Changes when a topic of the group is created anew, and with each committed offset.
+pub(crate) fn fingerprint(group: &DescribedGroup) -> Fingerprint {
+    let ids: Vec<_> = topics(group).map(|topic| topic.topic).collect();
+    Fingerprint::of(&(ids, committed(group)))
 }

@@ -7,10 +7,12 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, GroupDetails, GroupState, LeaderEpoch};
 
+use super::change::GroupDeletion;
 use super::list::DESCRIBED_MAX;
 use super::offsets::{committed, topics};
 use crate::failure::Failure;
 use crate::migration::PROGRESS_GROUP;
+use crate::preview::{Fingerprint, Preview as _};
 use crate::results::Listing;
 
 /// Selects the groups to delete.
@@ -44,6 +46,8 @@ pub struct UnusedGroup {
     pub deleted: bool,
     /// The reason why its deletion has failed.
     pub error: Option<String>,
+    #[serde(skip)]
+    fingerprint: Fingerprint,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,8 +105,8 @@ impl Pruning {
         })
     }
 
-    /// Deletes the planned groups that are still unused, because a confirmation may take long. Each
-    /// group notes its own result, also if this fails halfway.
+    /// Deletes the planned groups that are unused and unchanged, because a confirmation may take
+    /// long. Each group notes its own result, also if this fails halfway.
     pub fn execute<'a>(
         &'a mut self,
         admin: &'a Admin,
@@ -114,7 +118,8 @@ impl Pruning {
                 let described = admin.describe_groups_and_queues(&names).await?;
                 let mut deletions = Vec::new();
                 for (group, details) in groups.iter_mut().zip(described) {
-                    if filter.judge(&details) == GroupUse::Unused {
+                    let is_same = GroupDeletion::of(&details).fingerprint() == group.fingerprint;
+                    if is_same && filter.judge(&details) == GroupUse::Unused {
                         deletions.push(group.delete(admin));
                     } else {
                         group.error = Some("it has changed since it was listed".to_owned());
@@ -136,6 +141,7 @@ impl UnusedGroup {
             offsets: committed(&details.group).len(),
             deleted: false,
             error: None,
+            fingerprint: GroupDeletion::of(details).fingerprint(),
         }
     }
 

@@ -2,28 +2,36 @@
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{
     Admin, AdminError, DescribedGroup, DescribedMember, ErrorCode, GroupDetails, Offset,
-    PartitionIndex, PlannedReset, ResetTo, StartAt,
+    PartitionIndex, PlannedReset, ResetTo, StartAt, TimestampMs, TopicId,
 };
 
-use super::change::commit;
+use super::change::{check_idle, commit};
+use super::effect::ResetEffect;
 use super::offsets::{Offsets, committed, topics};
 use super::scope::TopicScope;
 use super::show;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
+use crate::preview::{Fingerprint, Preview};
 use crate::remedy::RESET_TOPIC;
 use crate::results::Warned;
 use crate::values::{self, printable};
+use crate::wording::Wording;
 
 /// The number of partitions whose offsets are looked up at a time.
 const PLANNED_AT_ONCE: usize = 32;
+
+const NO_TOPIC_LEFT: Wording = Wording::of_each(
+    "no topic of the file exists: nothing was changed; the file names",
+    "no topic of the file exists: nothing was changed; the file names",
+    "nothing was changed, because these topics no longer exist:",
+);
 
 const QUEUE_WARNING: &str = "warning: this queue will deliver all records from the new offsets on, also those that it has \
      finished, and forget their attempts; restoring the former offsets does not undo that";
@@ -53,6 +61,11 @@ pub struct ResetPlan {
     /// A queue also repeats the records after its former offsets that it has finished.
     #[serde(skip)]
     pub is_queue: bool,
+    /// The time by which the new offsets were found, if the position is a time or an age.
+    #[serde(skip)]
+    pub moment: Option<TimestampMs>,
+    #[serde(skip)]
+    topic_ids: Vec<TopicId>,
 }
 
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -68,9 +81,37 @@ pub struct ResetPartition {
     pub log_end: i64,
     /// The reason why `after` is not the offset that was asked for.
     pub note: Option<String>,
+    /// `None` if the partition gets its first offset.
+    #[serde(skip)]
+    pub effect: Option<ResetEffect>,
+}
+
+impl Preview for ResetPlan {
+    fn fingerprint(&self) -> Fingerprint {
+        let partitions = self.partitions.iter().map(|reset| {
+            // The workers of a queue may finish jobs without moving its offset.
+            let given_up = reset.effect.filter(|_| self.is_queue).map(|effect| effect.skipped);
+            (&reset.topic, reset.partition, reset.before, reset.after, given_up)
+        });
+        Fingerprint::of(&(&self.topic_ids, self.is_queue, partitions.collect::<Vec<_>>()))
+    }
 }
 
 impl ResetPlan {
+    /// The sentence that says what the reset repeats and skips.
+    pub fn effect(&self) -> String {
+        let noun = if self.is_queue { "queue" } else { "group" };
+        let effects = self.partitions.iter().filter_map(|reset| reset.effect);
+        let effect = ResetEffect::phrase(effects.clone(), self.is_queue);
+        match self.partitions.len() - effects.count() {
+            0 => format!("The {noun} will {effect}."),
+            new => format!(
+                "The {noun} will {effect}, and get its first offset in {}.",
+                values::count(new, "partition")
+            ),
+        }
+    }
+
     /// The new offsets.
     pub fn offsets(&self) -> Offsets {
         let each = self.partitions.iter().map(|reset| {
@@ -81,27 +122,7 @@ impl ResetPlan {
 
     /// Fails if the group has members.
     pub fn check_idle(&self) -> Result<(), Failure> {
-        if self.members.is_empty() {
-            return Ok(());
-        }
-        let group = printable(&self.group);
-        let members = show::listed(&self.members);
-        let left_ms = |it: &DescribedMember| {
-            u64::from(it.session_timeout_ms).saturating_sub(it.heartbeat_age_ms)
-        };
-        let left =
-            values::age(Duration::from_millis(self.members.iter().map(left_ms).max().unwrap_or(0)));
-        Err(Failure::new(
-            FailureKind::Refused(ErrorCode::GroupNotEmpty),
-            format!(
-                "group {group} has active members: {members}; end them first, then reset: \
-                 nothing was changed"
-            ),
-        )
-        .with_hint(format!(
-            "a member that has crashed stays until its session expires, in at most \
-             {left}"
-        )))
+        check_idle(&self.group, &self.members, "reset")
     }
 
     /// Commits the new offsets.
@@ -114,18 +135,32 @@ impl ResetPlan {
 }
 
 impl ResetPartition {
-    fn of(planned: &PlannedReset, to: ResetTo) -> Self {
+    fn of(planned: &PlannedReset, to: ResetTo, details: Option<&GroupDetails>) -> Self {
+        let after = planned.after.get();
+        let of_group = |before: Offset| {
+            ResetEffect::of_group(before.max(planned.log_start).min(planned.log_end).get(), after)
+        };
+        let of_queue = details.and_then(|details| queue_effect(details, planned));
         Self {
             topic: planned.topic.to_string(),
             partition: planned.partition.get(),
             before: planned.before.map(Offset::get),
-            after: planned.after.get(),
+            after,
             log_start: planned.log_start.get(),
             high_watermark: planned.log_end.get(),
             log_end: planned.log_end.get(),
             note: note(planned, to),
+            effect: of_queue.or_else(|| planned.before.map(of_group)),
         }
     }
+}
+
+fn queue_effect(details: &GroupDetails, planned: &PlannedReset) -> Option<ResetEffect> {
+    let mut all_jobs = details.queue.as_ref()?.iter();
+    let topic = topics(&details.group).find(|topic| topic.name == planned.topic.as_str())?;
+    let offset = topic.partitions.iter().find(|it| it.partition == planned.partition)?;
+    let jobs = all_jobs.find(|it| it.topic == topic.topic && it.partition == planned.partition)?;
+    Some(ResetEffect::of_queue(offset, jobs, planned.after.get()))
 }
 
 /// Plans a reset of the partitions in `scopes`. Without a scope, these are all partitions of the
@@ -148,10 +183,16 @@ pub fn plan_reset<'a>(
             Some(details) if scopes.is_empty() && !is_file => check_hidden(details)?,
             _ => None,
         };
-        let described = details.map(|it| it.group);
+        let mut moment = None;
         let wanted = match target {
-            ResetTarget::Everywhere(to) => {
-                let selected = selected(admin, group, described.as_ref(), scopes).await?;
+            ResetTarget::Everywhere(mut to) => {
+                // An age stands for the same time in all partitions.
+                if let ResetTo::At(start) = &mut to {
+                    moment = start.time();
+                    *start = moment.map_or(*start, StartAt::Time);
+                }
+                let described = details.as_ref().map(|it| &it.group);
+                let selected = selected(admin, group, described, scopes).await?;
                 selected.into_iter().map(|at| (at, to)).collect()
             }
             ResetTarget::Offsets(offsets) => within(offsets, scopes),
@@ -166,17 +207,18 @@ pub fn plan_reset<'a>(
                 Err(AdminError::Refused { code: ErrorCode::UnknownTopic, .. }) if is_file => {
                     deleted.insert(topic);
                 }
-                planned => partitions.extend(planned?.iter().map(|it| ResetPartition::of(it, to))),
+                planned => partitions
+                    .extend(planned?.iter().map(|it| ResetPartition::of(it, to, details.as_ref()))),
             }
         }
+        let described = details.map(|it| it.group);
         if partitions.is_empty() {
             let names = Vec::from_iter(deleted).join(", ");
-            let text =
-                format!("no topic of the file exists: nothing was changed; the file names {names}");
+            let text = NO_TOPIC_LEFT.map(|text| format!("{text} {names}"));
             return Err(Failure::new(FailureKind::Refused(ErrorCode::UnknownTopic), text));
         }
         let warnings = deleted.iter().map(|topic| {
-            format!("warning: topic {topic} does not exist: the file's offsets for it are left out")
+            format!("warning: topic {topic} does not exist: its offsets are left out")
         });
         let creation = described.is_none().then(|| {
             format!(
@@ -190,14 +232,26 @@ pub fn plan_reset<'a>(
         let result = ResetPlan {
             group: group.to_owned(),
             executed: false,
+            topic_ids: topic_ids(admin, &partitions).await?,
             partitions,
             members,
             former,
             is_queue,
+            moment,
         };
         let warnings = warnings.chain(creation).chain(repetition).chain(omission).collect();
         Ok(Warned { result, warnings })
     })
+}
+
+async fn topic_ids(admin: &Admin, partitions: &[ResetPartition]) -> Result<Vec<TopicId>, Failure> {
+    let mut names: Vec<&str> = partitions.iter().map(|reset| reset.topic.as_str()).collect();
+    names.dedup();
+    let mut ids = Vec::new();
+    for name in names {
+        ids.push(admin.describe_topic_metadata(name).await?.id);
+    }
+    Ok(ids)
 }
 
 /// The warning that a reset of the whole group misses hidden topics. Fails if all are hidden.

@@ -38,6 +38,12 @@ pub const fn kind(kind: GroupKind, is_queue: bool) -> &'static str {
 /// Length of shortened member ids, enough to distinguish the members of a typical group.
 const SHORT_CHARS: usize = 8;
 
+/// A longer name of a client is left out of the names of its members.
+const CLIENT_BYTES_MAX: usize = 32;
+
+/// A longer list of topics or partitions is replaced by their number.
+const LIST_BYTES_MAX: usize = 60;
+
 /// The names of members in tables.
 pub struct Names {
     are_short: bool,
@@ -62,14 +68,16 @@ impl Names {
 }
 
 /// Shortens an id after `SHORT_CHARS` characters of its random part. The ids of Kafka's classic
-/// members have the client's name before a UUID, and keep that name.
+/// members have the client's name before a UUID, and keep that name unless it is as long as those
+/// of Kafka Streams.
 fn short(id: &str) -> &str {
     const UUID_PARTS: [usize; 5] = [12, 4, 4, 4, 8];
     const UUID_BYTES: usize = 36;
     let has_uuid = id.rsplit('-').map(str::len).take(UUID_PARTS.len()).eq(UUID_PARTS);
-    let (_, random) = id.split_at(if has_uuid { id.len() - UUID_BYTES } else { 0 });
+    let (client, random) = id.split_at(if has_uuid { id.len() - UUID_BYTES } else { 0 });
     let rest = random.char_indices().nth(SHORT_CHARS).map_or(0, |(at, _)| random.len() - at);
-    id.split_at(id.len() - rest).0
+    let kept = if client.len() > CLIENT_BYTES_MAX { random } else { id };
+    kept.split_at(kept.len() - rest).0
 }
 
 /// Lists members in a sentence, with client and host.
@@ -88,7 +96,11 @@ pub fn listed(members: &[DescribedMember]) -> String {
 pub fn subscribed(subscription: &GroupSubscription) -> String {
     let pattern = subscription.pattern.iter().map(|pattern| format!("/{pattern}/"));
     let all: Vec<String> = subscription.names.iter().cloned().chain(pattern).collect();
-    all.join(",")
+    let listed = all.join(",");
+    if listed.len() > LIST_BYTES_MAX && all.len() > 1 && subscription.pattern.is_none() {
+        return values::count(all.len(), "topic");
+    }
+    listed
 }
 
 /// The partitions that a member owns, and those that it will own if they differ.
@@ -99,7 +111,11 @@ pub fn owns(member: &DescribedMember) -> String {
             format!("{}:{}", topic.name, numbers.join(","))
         });
         let all = each.collect::<Vec<_>>().join(" ");
-        if all.is_empty() { "-".to_owned() } else { all }
+        match topics.iter().map(|topic| topic.partitions.len()).sum::<usize>() {
+            0 => "-".to_owned(),
+            count if all.len() > LIST_BYTES_MAX => values::count(count, "partition"),
+            _ => all,
+        }
     };
     let owned = listed(&member.owned);
     let target = listed(&member.target);
@@ -116,6 +132,8 @@ mod tests {
         for client in ["", "rdkafka-", "consumer-billing-1-", "zähler-"] {
             assert_eq!(short(&format!("{client}{uuid}")), format!("{client}815ae923"));
         }
+        let thread = format!("counts-{uuid}-StreamThread-1-consumer-{uuid}");
+        assert_eq!(short(&thread), "815ae923");
         assert_eq!(short("hQx3-Zk0TJ2m9bWc1dE5fg"), "hQx3-Zk0");
         assert_eq!(short("äöü"), "äöü");
     }

@@ -16,6 +16,9 @@ use crate::values::{self, age, count};
 /// From this age on, a lag needs an explanation even if it is normal for the group.
 const EXPLAINED_MS_MIN: i64 = 10_000;
 
+/// A shorter time without a reader is no pause of a schedule.
+const PAUSE_MIN: Duration = Duration::from_mins(1);
+
 /// The records that the advice for a stuck partition offers to show.
 const NEXT_RECORDS_MAX: i64 = 10;
 
@@ -125,7 +128,7 @@ fn queue_advice(group: &MonitoredGroup, status: Status) -> Option<&'static str> 
              up. `thalweg queue jobs` lists the jobs that block their keys; `thalweg queue retry` runs a delayed job now, \
              and `thalweg queue skip` gives a job up."
         }
-        Status::Retrying => {
+        Status::Delayed => {
             "Workers have released them or let their locks expire, or producers have delayed them. The queue delivers \
              them when they are due. `thalweg queue jobs` lists them, and `thalweg queue retry` runs a job now."
         }
@@ -140,6 +143,15 @@ fn with_figures(
 ) -> Option<String> {
     let progress = &group.progress;
     Some(match status {
+        Status::Unknown => format!(
+            "Its coordinator does not answer, and these figures are {} old. `thalweg cluster check` names the cause.",
+            age(group.outdated_for?)
+        ),
+        Status::NoMembers => format!(
+            "Its last member or commit was {} ago. A consumer that joins continues at the committed offsets. If the group \
+             runs on a schedule, this is normal: it counts as between runs once its coordinator has seen two pauses.",
+            age(group.unused_for.filter(|time| *time >= PAUSE_MIN)?)
+        ),
         Status::NoCommits => without_commits(progress.uncommitted_records),
         Status::SilentMember => {
             let member = group.owner(culprit?)?;
@@ -238,6 +250,10 @@ fn trend(group: &MonitoredGroup, status: Status, culprit: Option<&Followed>) -> 
         }
         Status::Behind if progress.growth_per_hour.is_some() => {
             "Its lag neither grows nor shrinks steadily.".to_owned()
+        }
+        Status::Behind if group.queue.is_none() && progress.commit_interval.is_none() => {
+            "It is not known yet whether its lag grows or shrinks, nor how often the group commits."
+                .to_owned()
         }
         Status::Behind => "It is not known yet whether its lag grows or shrinks.".to_owned(),
         _ => return None,

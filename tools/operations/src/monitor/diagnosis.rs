@@ -3,6 +3,7 @@
 //!
 //! | condition | status |
 //! |---|---|
+//! | the figures are those of an earlier round, because no coordinator answers | `Unknown` |
 //! | the user may describe none of a queue's topics | `HiddenTopics` |
 //! | the members are no consumers | `Coordinating` |
 //! | no topic to which the members subscribe exists | `UnknownTopic` |
@@ -23,7 +24,7 @@
 //! | records are unread, and partitions are changing their owners | `Rebalancing` |
 //! | a partition waits for a transaction that is not from the last seconds | `OpenTransaction` |
 //! | readable records have waited for about two commit intervals without progress | `StuckPartition` |
-//! | no worker may get most of a queue's unfinished records | `UnwrittenLetters`, `HeldByKey` or `Retrying` |
+//! | no worker may get most of a queue's unfinished records | `UnwrittenLetters`, `HeldByKey` or `Delayed` |
 //! | all unread records are from the last two commit intervals, or a queue finishes jobs and no job has been due for long | `KeepingUp` |
 //! | workers have all unfinished jobs of a queue, and have lost no lock | `Working` |
 //! | only locks show that a queue has workers, and it has finished nothing for a minute | `IdleLocks` |
@@ -141,7 +142,7 @@ impl Diagnosed {
 
     /// The findings that the advice does not cover, each with its remedy.
     pub fn remarks(&self) -> Vec<String> {
-        remarks(self, self.status)
+        if self.status == Status::Unknown { Vec::new() } else { remarks(self, self.status) }
     }
 }
 
@@ -158,7 +159,9 @@ fn decide(group: &MonitoredGroup) -> StatusCause<'_> {
 /// The status of a group whose lag means nothing.
 fn without_lag<'a>(group: &MonitoredGroup, partitions: &[&'a Followed]) -> Option<StatusCause<'a>> {
     let is_new = group.queue.is_none() && partitions.iter().all(|it| it.committed.is_none());
-    let status = if partitions.is_empty() && group.hidden_topics > 0 {
+    let status = if group.outdated_for.is_some() {
+        Status::Unknown
+    } else if partitions.is_empty() && group.hidden_topics > 0 {
         Status::HiddenTopics
     } else if partitions.is_empty() && !["", "consumer"].contains(&&*group.progress.protocol_type) {
         Status::Coordinating
@@ -312,7 +315,7 @@ fn blockage<'a>(group: &MonitoredGroup, partitions: &[&'a Followed]) -> Option<S
     } else if behind_keys > delayed {
         Status::HeldByKey
     } else {
-        Status::Retrying
+        Status::Delayed
     };
     (behind_keys + delayed + dead > ready + locked).then_some((cause, Some(worst)))
 }

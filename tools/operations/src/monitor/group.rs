@@ -14,7 +14,7 @@ use thalweg_client::{
     DescribedTopicOffsets, GroupKind, GroupProgress, GroupState, LeaderEpoch, LostLocks, Offset,
     PartitionProgress, QueueLimit, QueuePartition,
 };
-use thalweg_progress::GroupPosition;
+use thalweg_progress::{GroupPosition, LONG_UNUSED};
 
 use super::history::SampleHistory;
 use super::queue::{MonitoredQueue, QueueRecords, Queues};
@@ -63,8 +63,15 @@ pub struct MonitoredGroup {
     /// cluster.
     #[serde(skip)]
     pub is_copied: bool,
-    /// Whether it has had neither a member nor a commit for a week. Default lists leave it out.
+    /// Whether it has had neither a member nor a commit for a week, and has no known schedule.
+    /// Default lists leave it out.
     pub is_long_unused: bool,
+    /// The time without a member and without a commit.
+    #[serde(skip)]
+    pub unused_for: Option<Duration>,
+    /// The age of these figures, if they are those of an earlier round.
+    #[serde(skip)]
+    pub outdated_for: Option<Duration>,
     pub members: Vec<MonitoredMember>,
     /// In the order of the group's description.
     pub partitions: Vec<Followed>,
@@ -164,6 +171,10 @@ impl MonitoredGroup {
             let partitions = it.offsets.iter().flat_map(|topic| &topic.partitions);
             partitions.filter(|it| it.committed != Offset::NONE)
         };
+        let unused_for = queues.unused_for(&it.group);
+        // The jobs of a queue wait for a worker, however long that takes.
+        let is_long_unused =
+            queue.is_none() && progress.usual_pause.is_none() && unused_for >= Some(LONG_UNUSED);
         Self {
             group: it.group.clone(),
             state: it.state.name(),
@@ -185,7 +196,9 @@ impl MonitoredGroup {
             lost_locks: queue.map_or_default(|it| it.lost_locks),
             is_copied: offsets().next().is_some()
                 && offsets().all(|offset| offset.leader_epoch == LeaderEpoch::COPIED),
-            is_long_unused: queues.is_long_unused(&it.group),
+            is_long_unused,
+            unused_for,
+            outdated_for: None,
             members: it.members.iter().map(MonitoredMember::of).collect(),
             partitions,
         }

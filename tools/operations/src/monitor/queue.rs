@@ -1,9 +1,10 @@
 //! The figures that only queues have: their unfinished records by state, their lost locks, and a
 //! full disk that stops them.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::fmt;
 use std::iter::Sum;
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -11,7 +12,6 @@ use thalweg_client::{
     Admin, BrokerId, DescribedBroker, DescribedGroup, GroupDetails, GroupProgress, LostLocks,
     Offset, PartitionIndex, QueuePartition, TopicId,
 };
-use thalweg_progress::LONG_UNUSED;
 
 use super::queue_findings::QueueFindings;
 use crate::broker_state::full_directories;
@@ -77,7 +77,7 @@ pub struct Queues {
     hidden_topics: BTreeMap<String, u32>,
     former_topics: BTreeMap<String, Vec<String>>,
     progress: BTreeMap<String, GroupProgress>,
-    long_unused: BTreeSet<String>,
+    unused_for: BTreeMap<String, Duration>,
 }
 
 #[derive(Clone, Debug)]
@@ -98,10 +98,9 @@ impl Queues {
         let mut queues = Self::default();
         for mut details in details {
             correct_lag(&mut details);
-            // The jobs of a queue wait for a worker, however long that takes.
-            if details.queue.is_none() && details.unused_for >= Some(LONG_UNUSED) {
-                queues.long_unused.insert(details.group.group.clone());
-            }
+            queues
+                .unused_for
+                .extend(details.unused_for.map(|time| (details.group.group.clone(), time)));
             let GroupDetails { mut group, queue, hidden_topics, former_topics, progress, .. } =
                 details;
             queues.progress.extend(progress.map(|progress| (group.group.clone(), progress)));
@@ -127,8 +126,8 @@ impl Queues {
         (groups, queues)
     }
 
-    pub(super) fn is_long_unused(&self, group: &str) -> bool {
-        self.long_unused.contains(group)
+    pub(super) fn unused_for(&self, group: &str) -> Option<Duration> {
+        self.unused_for.get(group).copied()
     }
 
     /// The number of the group's topics that the user may not describe.

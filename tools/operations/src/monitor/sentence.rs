@@ -41,7 +41,7 @@ fn general_sentence(group: &MonitoredGroup, status: Status, culprit: Option<&Fol
                 with_verb(count, "is", "are")
             )
         }
-        Status::Retrying => {
+        Status::Delayed => {
             format!(
                 "{} for a retry or a time of delivery",
                 with_verb(records.delayed, "waits", "wait")
@@ -64,6 +64,7 @@ fn general_sentence(group: &MonitoredGroup, status: Status, culprit: Option<&Fol
             with_verb(records.locked, "is", "are")
         ),
         Status::LocksExpire => lost_locks_sentence(group),
+        Status::Unknown => format!("The state of the {noun} is not known"),
         Status::NoOffsets => format!("The {noun} has no offsets yet"),
         Status::RecordsDeleted => deleted_sentence(group, culprit),
         Status::BeyondEnd => format!("The {noun}'s offset in {name} is beyond the end of the log"),

@@ -36,6 +36,8 @@ pub struct Monitor {
     history: SampleHistory,
     brokers: BTreeMap<i32, DescribedBroker>,
     groups: Vec<DescribedGroup>,
+    /// When `groups` arrived.
+    groups_at: Duration,
     queues: Queues,
     holds: Holds,
 }
@@ -54,6 +56,7 @@ impl Monitor {
             history: SampleHistory::new(window),
             brokers: BTreeMap::new(),
             groups: Vec::new(),
+            groups_at: Duration::ZERO,
             queues: Queues::default(),
             holds: Holds::default(),
         }
@@ -87,11 +90,14 @@ impl Monitor {
         self.has_old_groups = sample.groups.is_err();
         if let Ok(groups) = &mut sample.groups {
             self.groups = std::mem::take(groups);
+            self.groups_at = sample.at;
             self.holds = std::mem::take(&mut sample.holds);
             self.queues = std::mem::take(&mut sample.queues);
         }
+        let outdated_for = self.has_old_groups.then(|| sample.at.saturating_sub(self.groups_at));
         let diagnosed = |group| {
-            Diagnosed::of(MonitoredGroup::of(group, &self.queues, &self.holds, &self.history))
+            let figures = MonitoredGroup::of(group, &self.queues, &self.holds, &self.history);
+            Diagnosed::of(MonitoredGroup { outdated_for, ..figures })
         };
         let groups = self.groups.iter().map(diagnosed).collect();
         self.figures = Arc::new(Figures::of(&sample, groups, &self.brokers, &self.history));

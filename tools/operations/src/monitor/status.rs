@@ -27,7 +27,7 @@ pub enum Status {
     FullDisk,
     UnwrittenLetters,
     HeldByKey,
-    Retrying,
+    Delayed,
     AtSource,
     Unattended,
     HiddenTopics,
@@ -43,6 +43,7 @@ pub enum Status {
     Restarting,
     BetweenRuns,
     Coordinating,
+    Unknown,
 }
 
 /// The urgency of a status, from harmless to grave.
@@ -56,7 +57,7 @@ pub enum Severity {
 }
 
 impl Status {
-    pub const ALL: [Self; 33] = [
+    pub const ALL: [Self; 34] = [
         Self::RecordsDeleted,
         Self::BeyondEnd,
         Self::NoLeader,
@@ -65,6 +66,7 @@ impl Status {
         Self::OpenTransaction,
         Self::StuckPartition,
         Self::Restarting,
+        Self::Unknown,
         Self::Paused,
         Self::AtLimit,
         Self::NoMembers,
@@ -76,7 +78,7 @@ impl Status {
         Self::Rebalancing,
         Self::UnwrittenLetters,
         Self::HeldByKey,
-        Self::Retrying,
+        Self::Delayed,
         Self::HotPartition,
         Self::SlowConsumers,
         Self::Behind,
@@ -112,7 +114,7 @@ impl Status {
             Self::FullDisk => "full-disk",
             Self::UnwrittenLetters => "unwritten-letters",
             Self::HeldByKey => "held-by-key",
-            Self::Retrying => "retrying",
+            Self::Delayed => "delayed",
             Self::AtSource => "at-source",
             Self::Unattended => "unattended",
             Self::HiddenTopics => "hidden-topics",
@@ -128,6 +130,7 @@ impl Status {
             Self::Restarting => "restarting",
             Self::BetweenRuns => "between-runs",
             Self::Coordinating => "coordinating",
+            Self::Unknown => "unknown",
         }
     }
 
@@ -143,6 +146,7 @@ impl Status {
             | Self::Coordinating
             | Self::AtSource => Severity::Fine,
             Self::NoMembers
+            | Self::Unknown
             | Self::Paused
             | Self::AtLimit
             | Self::IdleLocks
@@ -156,7 +160,7 @@ impl Status {
             | Self::Behind
             | Self::UnwrittenLetters
             | Self::HeldByKey
-            | Self::Retrying
+            | Self::Delayed
             | Self::SlowConsumers => Severity::Lagging,
             Self::RecordsDeleted
             | Self::BeyondEnd

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, DescribedGroup, ErrorCode, NewQueue};
+use thalweg_client::{Admin, DescribedGroup, NewQueue};
 use thalweg_config::{
     DEAD_LETTER_COPY, DEAD_LETTER_ENABLE, DEAD_LETTER_TOPIC, EARLIEST_UNLESS_READ, GroupSettings,
     QUEUE_AUTO_CREATED, QUEUE_OFFSET_RESET,
 };
 
-use super::options::{Changes, QueueOptions};
+use super::conversion::find_existing;
+use super::options::{Changes, QueueOptions, longer_backoff_max};
 use super::topics::{missing_dead_letter_topic, missing_topics, unfit};
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
@@ -27,7 +28,7 @@ const NAME_BYTES_MAX: usize = 255;
 #[serde(deny_unknown_fields)]
 pub struct QueueRequest {
     /// The name. A consumer group with this name and without members becomes the queue, at the same
-    /// offsets.
+    /// offsets, which needs `yes=true`.
     #[schemars(length(min = 1))]
     pub group: String,
     /// Succeed if the queue exists already with the requested topics, order and dead letters. It is
@@ -101,14 +102,7 @@ pub fn create<'a>(
         let QueueRequest { group, if_not_exists, options } = request;
         request.check()?;
         let mut changes = options.changes(&[])?;
-        let (existing, is_queue) = match admin.describe_queue(group).await {
-            Ok(queue) => (Some(queue.group), true),
-            Err(error) => match error.code() {
-                Some(ErrorCode::UnknownGroup) => (None, false),
-                Some(ErrorCode::GroupKind) => (Some(idle_group(admin, group).await?), false),
-                _ => return Err(error.into()),
-            },
-        };
+        let (existing, is_queue) = find_existing(admin, group).await?;
         if is_queue && !is_auto_created(admin, group).await {
             if !*if_not_exists {
                 let queue = values::shell_word(group);
@@ -202,23 +196,11 @@ async fn is_auto_created(admin: &Admin, group: &str) -> bool {
     settings.is_ok_and(|all| QueueSettings::of(all).effective().is_auto_created)
 }
 
-pub(super) async fn idle_group(admin: &Admin, group: &str) -> Result<DescribedGroup, Failure> {
-    let described = admin.describe_group(group).await?;
-    if described.members.is_empty() {
-        return Ok(described);
-    }
-    let members = values::count(described.members.len(), "member");
-    let text = format!(
-        "{group} is a consumer group with {members}; stop the group first, or choose another name"
-    );
-    Err(Failure::new(FailureKind::Refused(ErrorCode::GroupNotEmpty), text))
-}
-
 async fn apply(
     admin: &Admin,
     group: &str,
     options: &QueueOptions,
-    changes: Changes,
+    mut changes: Changes,
     before: Before,
 ) -> Result<Warned<QueueDone>, Failure> {
     let start = options.start()?;
@@ -227,6 +209,7 @@ async fn apply(
         topics.iter().filter(|topic| options.from.is_some() && options.topics.contains(*topic));
     let mut warnings: Vec<_> = begun.map(|topic| kept_offsets_warning(group, topic)).collect();
     topics.extend(options.topics.clone());
+    changes.extend(longer_backoff_max(&settings, &changes).map(|(key, max)| (key, Some(max))));
     let mut missing = missing_topics(admin, options).await?;
     let dead_letters =
         changes.get(DEAD_LETTER_TOPIC).map_or(settings.get(DEAD_LETTER_TOPIC), Option::as_ref);

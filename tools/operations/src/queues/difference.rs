@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, ErrorCode};
+use thalweg_client::Admin;
 use thalweg_config::{DEAD_LETTER_COPY, DEAD_LETTER_TOPIC, GroupSettings};
 
-use super::change::{
-    Before, QueueChange, QueueDone, QueueRequest, alter, create, idle_group, losses,
-};
-use super::options::QueueOptions;
+use super::change::{Before, QueueChange, QueueDone, QueueRequest, alter, create, losses};
+use super::conversion::{GroupConversion, find_existing};
+use super::options::{QueueOptions, longer_backoff_max};
 use super::topics::{missing_dead_letter_topic, unfit};
 use crate::failure::Failure;
 use crate::results::Warned;
@@ -53,14 +52,7 @@ impl QueueDifference {
         options: &'a QueueOptions,
     ) -> BoxFuture<'a, Result<Self, Failure>> {
         Box::pin(async move {
-            let (described, is_queue) = match admin.describe_queue(group).await {
-                Ok(queue) => (Some(queue.group), true),
-                Err(error) => match error.code() {
-                    Some(ErrorCode::UnknownGroup) => (None, false),
-                    Some(ErrorCode::GroupKind) => (Some(idle_group(admin, group).await?), false),
-                    _ => return Err(error.into()),
-                },
-            };
+            let (described, is_queue) = find_existing(admin, group).await?;
             let mut before = Before::read(admin, group, described.as_ref()).await?;
             let is_new = !is_queue || GroupSettings::of(&before.settings).is_auto_created;
             if is_new {
@@ -70,6 +62,7 @@ impl QueueDifference {
                 if is_new { GroupSettings::of_new_queue(group) } else { BTreeMap::new() };
             after.extend(before.settings.clone());
             after.extend(options.checked_settings()?);
+            after.extend(longer_backoff_max(&before.settings, &options.changes(&[])?));
             if options.names_letter_topic() {
                 after.entry(DEAD_LETTER_COPY.to_owned()).or_insert_with(|| "true".to_owned());
             }
@@ -115,6 +108,9 @@ impl QueueDifference {
 
     /// The [losses](crate::topics::losses) by the changes.
     pub async fn losses(&self, admin: &Admin) -> Result<Vec<String>, Failure> {
+        if self.converts_group {
+            return Ok(GroupConversion::find(admin, &self.group).await?.losses);
+        }
         let change = QueueChange { resets: Vec::new(), options: self.options.clone() };
         losses(admin, &self.group, &change).await
     }

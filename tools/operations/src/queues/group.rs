@@ -6,6 +6,7 @@ use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::groups::{self, GroupOrder, GroupSummary};
 use crate::monitor::Status;
+use crate::preview::Fingerprint;
 use crate::results::Listing;
 
 /// The queues among the groups of [`groups::list`].
@@ -37,4 +38,11 @@ pub async fn require(admin: &Admin, group: &str) -> Result<GroupDetails, Failure
         _ => return Err(error.into()),
     };
     Err(Failure::new(FailureKind::of_code(error.code()), text).with_hint(hint))
+}
+
+/// Changes if a position names another job than before, because a topic was created anew. Fails
+/// unless the group is a queue.
+pub async fn identity(admin: &Admin, group: &str) -> Result<Fingerprint, Failure> {
+    let topics = require(admin, group).await?.group.offsets;
+    Ok(Fingerprint::of(&topics.iter().map(|topic| topic.topic).collect::<Vec<_>>()))
 }

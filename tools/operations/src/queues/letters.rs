@@ -5,6 +5,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -12,16 +13,19 @@ use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{
-    Admin, Client, ConsumeError, ConsumedRecord, Offset, PartitionRange, StartAt,
+    Admin, Client, ConsumeError, ConsumedRecord, JobChange, JobOutcome, LetterRef, Offset,
+    PartitionIndex, PartitionRange, StartAt, TimestampMs,
 };
 
-use super::group::require;
+use super::group::{identity, require};
 use super::keys::JobKey;
 use super::listing::checked_limit;
+use super::partitions::JobPartition;
 use super::position::JobPosition;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::groups::QueueSettings;
+use crate::preview::Fingerprint;
 use crate::read::{Gap, ReadRequest, Reason, RecordAddress};
 use crate::released_wording::letter_lacks_copy;
 use crate::values;
@@ -36,6 +40,12 @@ const REACH_MAX: i64 = 100_000;
 
 /// The factor by which a listing reads further back if it has found too few letters.
 const REACH_FACTOR: i64 = 8;
+
+/// The time in which the leaders must say which of the listed letters were redriven.
+const REDRIVEN_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The most letters in one question to a leader.
+const ASKED_MAX: usize = 1_000;
 
 /// The headers of a dead letter.
 #[derive(Debug)]
@@ -112,6 +122,13 @@ pub(super) async fn letter_topic(admin: &Admin, group: &str) -> Result<String, F
     })
 }
 
+/// Like [`identity`], and also changes if a position names another letter than before.
+pub async fn letters_identity(admin: &Admin, group: &str) -> Result<Fingerprint, Failure> {
+    let jobs = identity(admin, group).await?;
+    let topic = letter_topic(admin, group).await?;
+    Ok(Fingerprint::of(&(jobs, admin.describe_topic_metadata(&topic).await?.id)))
+}
+
 /// Visits the records of the range in their order. Returns the offsets that are damaged, or that
 /// retention has just deleted.
 pub(super) async fn scan(
@@ -180,6 +197,9 @@ pub struct ListedLetter {
     pub reason: String,
     /// Whether the letter has the key and the value of its record.
     pub has_copy: bool,
+    /// Whether the queue remembers that a redrive has dealt with the letter. Null if the leader has
+    /// not answered, or if the user may not redrive.
+    pub redriven: Option<bool>,
 }
 
 /// Chooses the letters of a listing.
@@ -210,7 +230,9 @@ pub fn list_letters<'a>(
         for range in &ranges {
             gaps.extend(newest.read(client, range).await?);
         }
-        let Newest { letters, has_older, .. } = newest;
+        let Newest { mut letters, has_older, .. } = newest;
+        let marking = Box::pin(mark_redriven(&admin, group, &topic, &mut letters));
+        _ = tokio::time::timeout(REDRIVEN_TIMEOUT, marking).await;
         let mut notes = Gap::describe_all(&topic, &gaps);
         if has_older && letters.len() < limit {
             let offsets = values::grouped(REACH_MAX);
@@ -221,6 +243,33 @@ pub fn list_letters<'a>(
         let group = group.to_owned();
         Ok(LetterListing { group, dead_letter_topic: topic, letters, has_older, notes })
     })
+}
+
+/// Asks the leaders of the jobs which letters were redriven. The question changes nothing.
+async fn mark_redriven(admin: &Admin, group: &str, topic: &str, letters: &mut [ListedLetter]) {
+    let Ok(topic) = admin.describe_topic_metadata(topic).await else { return };
+    let mut by_source = BTreeMap::<JobPartition, Vec<&mut ListedLetter>>::new();
+    for letter in letters {
+        let topic = letter.position.topic.clone();
+        let source = JobPartition { topic, partition: letter.position.partition };
+        by_source.entry(source).or_default().push(letter);
+    }
+    for (source, mut letters) in by_source {
+        for letters in letters.chunks_mut(ASKED_MAX) {
+            let mut questions = Vec::new();
+            for letter in &*letters {
+                let partition = PartitionIndex::new(letter.place.partition);
+                let offset = Offset::new(letter.place.offset);
+                let time = TimestampMs::new(letter.timestamp);
+                let reference = LetterRef::new(topic.id, partition, offset, time, letter.attempts);
+                questions.push(JobChange::redrive(Offset::NONE, reference));
+            }
+            let outcomes = admin.change_jobs(group, &source.topic, source.index(), questions).await;
+            for (letter, outcome) in letters.iter_mut().zip(outcomes.unwrap_or_default()) {
+                letter.redriven = Some(outcome == JobOutcome::Repeated);
+            }
+        }
+    }
 }
 
 struct Newest<'a> {
@@ -274,6 +323,7 @@ impl Newest<'_> {
             attempts: letter.attempts,
             reason: letter.message.chars().take(REASON_CHARS_MAX).collect(),
             has_copy: letter.has_copy,
+            redriven: None,
         });
         if self.letters.len() > 2 * self.limit {
             self.keep_newest();

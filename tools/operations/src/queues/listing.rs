@@ -143,6 +143,9 @@ pub struct ListedJob {
     pub may_block_more: bool,
     /// Whether it runs again after its dead letter.
     pub redriven: bool,
+    /// The error of its last attempt, until the next attempt. Null if the worker has given none, or
+    /// if the leader does not remember it.
+    pub last_error: Option<String>,
 }
 
 /// Fails if no partition answers. If only some partitions do not answer, [`JobListing::check`]
@@ -181,7 +184,12 @@ pub(super) fn checked_limit(limit: Option<usize>) -> Result<usize, Failure> {
     }
 }
 
-type Candidate = (JobPartition, UnfinishedJob);
+#[derive(Debug)]
+struct Candidate {
+    source: JobPartition,
+    job: UnfinishedJob,
+    error: Option<String>,
+}
 
 /// Returns a listing that lacks its jobs and its notes, and the first jobs of all partitions.
 async fn ask(
@@ -201,11 +209,14 @@ async fn ask(
     let mut answers = ask_leaders(&admin, &sources.group, selected, &query, deadline);
     while let Some((source, answer)) = answers.next().await {
         match answer {
-            Ok(list) => {
+            Ok(mut list) => {
                 listing.paused |= list.is_paused;
                 listing.more += u64::from(list.matches);
                 listing.unscanned += list.unscanned;
-                candidates.extend(list.jobs.iter().map(|job| (source.clone(), *job)));
+                for job in list.jobs {
+                    let error = list.errors.remove(&job.offset);
+                    candidates.push(Candidate { source: source.clone(), job, error });
+                }
                 candidates.sort_by(|a, b| rank(a).cmp(&rank(b)));
                 candidates.truncate(jobs_max);
             }
@@ -224,13 +235,13 @@ async fn ask(
     Ok((listing, candidates))
 }
 
-fn rank((source, job): &Candidate) -> impl Ord {
+fn rank(Candidate { source, job, .. }: &Candidate) -> impl Ord {
     (Reverse(job.blocked), job.time.is_none(), job.time, source, job.offset)
 }
 
 async fn with_keys(client: &Client, candidates: Vec<Candidate>) -> Vec<ListedJob> {
     let mut offsets = BTreeMap::<JobPartition, Vec<_>>::new();
-    for (source, job) in &candidates {
+    for Candidate { source, job, .. } in &candidates {
         offsets.entry(source.clone()).or_default().push(job.offset);
     }
     let deadline = Instant::now() + STEP_MAX;
@@ -240,9 +251,10 @@ async fn with_keys(client: &Client, candidates: Vec<Candidate>) -> Vec<ListedJob
     };
     let reads = stream::iter(offsets).map(read).buffer_unordered(IN_FLIGHT_MAX).boxed();
     let mut keys: BTreeMap<_, _> = reads.collect().await;
-    let listed = |(source, job): Candidate| {
-        let key = keys.get_mut(&source).and_then(|keys| keys.remove(&job.offset));
-        ListedJob::new(source, &job, key.unwrap_or_default())
+    let listed = |candidate: Candidate| {
+        let key =
+            keys.get_mut(&candidate.source).and_then(|keys| keys.remove(&candidate.job.offset));
+        ListedJob::new(candidate, key.unwrap_or_default())
     };
     candidates.into_iter().map(listed).collect()
 }
@@ -306,11 +318,8 @@ impl JobListing {
 }
 
 impl ListedJob {
-    fn new(
-        JobPartition { topic, partition }: JobPartition,
-        job: &UnfinishedJob,
-        key: JobKey,
-    ) -> Self {
+    fn new(Candidate { source, job, error }: Candidate, key: JobKey) -> Self {
+        let JobPartition { topic, partition } = source;
         let position = JobPosition { topic, partition, offset: job.offset.get() };
         let time_in = |state| job.time.filter(|_| job.state == state).map(TimestampMs::get);
         Self {
@@ -324,6 +333,7 @@ impl ListedJob {
             blocked: job.blocked,
             may_block_more: job.may_block_more,
             redriven: job.is_redriven,
+            last_error: error,
         }
     }
 

@@ -4,6 +4,7 @@
 //! A queue is a group, so [`groups`](crate::groups) describes, resets and deletes it.
 
 mod change;
+mod conversion;
 mod difference;
 mod group;
 mod job_changes;
@@ -19,14 +20,15 @@ mod redrive;
 mod topics;
 
 pub use change::{QueueChange, QueueDone, QueueRequest, alter, create, losses};
+pub use conversion::GroupConversion;
 pub use difference::{ChangedQueueSetting, QueueDifference};
-pub use group::{list, require};
+pub use group::{identity, list, require};
 pub use job_changes::{ChangedJob, ChangedJobs, JobChoice, SkipRequest, retry, skip};
 pub use jobs::{Acknowledged, FailedReceipt, JsonJob, QueueCache, acknowledge};
 pub use keys::JobKey;
 pub use letters::{
     LetterFilter, LetterListing, ListedLetter, RESCUED_HEADER, find_letter_topic,
-    letter_topic_warnings, list_letters,
+    letter_topic_warnings, letters_identity, list_letters,
 };
 pub use listing::{JobFilter, JobListing, JobStateName, ListedJob, list_jobs};
 pub use options::QueueOptions;

@@ -14,6 +14,9 @@ use crate::topics::settings::{self, Settings};
 use crate::values;
 use crate::wording::Wording;
 
+const BACKOFF: &str = "share.retry.backoff.ms";
+const BACKOFF_MAX: &str = "share.retry.backoff.max.ms";
+
 /// Values of settings, by name. `None` restores the default.
 pub(super) type Changes = BTreeMap<String, Option<String>>;
 
@@ -38,7 +41,7 @@ pub struct QueueOptions {
     /// `30s`.
     pub lock: Option<String>,
     /// The delay after the first failed attempt, which doubles with each attempt. A new queue has
-    /// `1s`.
+    /// `1s`. A delay above `share.retry.backoff.max.ms` raises that setting.
     pub backoff: Option<String>,
     /// The topic for records that are rejected or out of attempts; it is created if necessary. An
     /// empty name drops them. A new queue has `dlq.GROUP`.
@@ -91,7 +94,7 @@ impl QueueOptions {
             ),
             ("share.delivery.count.limit", self.attempts.map(|count| count.to_string())),
             ("share.record.lock.duration.ms", time("lock", self.lock.as_deref())?),
-            ("share.retry.backoff.ms", time("backoff", self.backoff.as_deref())?),
+            (BACKOFF, time("backoff", self.backoff.as_deref())?),
             (DEAD_LETTER_TOPIC, self.dead_letter_topic.clone()),
         ];
         let named = named.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)));
@@ -104,6 +107,18 @@ impl QueueOptions {
         }
         Ok(changes)
     }
+}
+
+/// The setting that lets a new first delay take effect, if the longest back-off would shorten that
+/// delay. A longest back-off that the changes name stays.
+pub(super) fn longer_backoff_max(
+    before: &BTreeMap<String, String>,
+    changes: &Changes,
+) -> Option<(String, String)> {
+    let first = changes.get(BACKOFF)?.clone().filter(|_| !changes.contains_key(BACKOFF_MAX))?;
+    let first = GroupSettings::of(&BTreeMap::from([(BACKOFF.to_owned(), first)])).backoff;
+    let is_shortened = first > GroupSettings::of(before).backoff_max;
+    is_shortened.then(|| (BACKOFF_MAX.to_owned(), first.as_millis().to_string()))
 }
 
 fn invalid(name: &str, text: &str, problem: Wording) -> Failure {

@@ -78,7 +78,7 @@ fn idle_consumer_group_becomes_a_queue() {
     run(&broker, "work mail -- cat").failed(1, &["no queue", "thalweg queue create"]);
     assert!(member.interrupt().success());
 
-    let created = run(&broker, "queue create mail --topic jobs").good();
+    let created = run(&broker, "queue create mail --topic jobs --yes").good();
     assert!(created.stderr.contains("continues at the offsets"), "{created:?}");
     broker.run_with(&["produce", "jobs"], b"b\n").good();
     assert_eq!(run(&broker, "work mail --count 1 -- cat").good().stdout, "b");

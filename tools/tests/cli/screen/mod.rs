@@ -3,10 +3,12 @@
 
 mod colours;
 mod documents;
+mod groups;
 mod moves;
 mod questions;
 mod tables;
 pub mod terminal;
+mod topic_previews;
 mod typing;
 
 use rustix::process::Signal;

@@ -26,7 +26,7 @@ pub(super) fn parsed<T, E: Into<Wording>>(
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Consent {
-    /// Make the change although it deletes records or copies of them, or moves the keys of a
-    /// compacted topic or an ordered backlog.
+    /// Make the change although it deletes records or copies of them, moves the keys of a
+    /// compacted topic or an ordered backlog, or turns a consumer group into a queue.
     pub(super) yes: bool,
 }

@@ -160,7 +160,7 @@ fn page(viewer: &Viewer, query: &Parameters, list: &List) -> Result<Response, Ht
         }
     };
     let mut page = PageHead::new(list.section, list.title).summary(summary);
-    if list.section == Section::Queues && viewer.may_change {
+    if list.section == Section::Queues && group::may_create(viewer) {
         page = page.actions(html! {
             a #new-queue .button.primary href="/new-queue" data-key="n" data-key-help="Create a queue" {
                 (ui::icon(Icon::Plus)) "New queue"

@@ -257,7 +257,7 @@ fn queue_is_judged_by_the_states_of_its_records() {
     check(&queue([0, 3, 0, 0, 0]), Status::KeepingUp, None);
     check(&queue([0, 3, 1, 1, 0]), Status::KeepingUp, None);
     check(&queue([900, 3, 1, 50, 0]), Status::SlowConsumers, None);
-    check(&queue([0, 3, 40, 7, 0]), Status::Retrying, Some(1));
+    check(&queue([0, 3, 40, 7, 0]), Status::Delayed, Some(1));
     check(&queue([0, 0, 1, 900, 0]), Status::HeldByKey, Some(1));
     check(&queue([0, 30, 0, 900, 1]), Status::HeldByKey, Some(1));
     check(&queue([0, 0, 0, 900, 1]), Status::UnwrittenLetters, Some(1));
@@ -273,7 +273,7 @@ fn recent_records_may_wait_in_a_working_queue() {
 #[test]
 fn queue_needs_workers_only_for_ready_records() {
     check(&abandoned(queue([5, 0, 0, 0, 0])), Status::NoMembers, None);
-    check(&abandoned(queue([0, 0, 5, 0, 0])), Status::Retrying, Some(1));
+    check(&abandoned(queue([0, 0, 5, 0, 0])), Status::Delayed, Some(1));
     check(
         &MonitoredGroup { members: Vec::new(), ..queue([5, 0, 0, 0, 0]) },
         Status::SlowConsumers,
@@ -398,4 +398,11 @@ fn group_of_copiers_is_judged_by_its_commits() {
     group.commits_per_minute = 12;
     check(&group, Status::KeepingUp, None);
     assert!(Diagnosed::of(group).advice().unwrap().contains("migrate status"));
+}
+
+#[test]
+fn stopped_group_may_run_on_a_schedule() {
+    let unused_for = Some(Duration::from_hours(144));
+    let stopped = MonitoredGroup { unused_for, ..abandoned(group(&[(600, 0)])) };
+    assert!(Diagnosed::of(stopped).advice().unwrap().contains("runs on a schedule"));
 }

@@ -83,6 +83,8 @@ pub struct Redrive {
     log_starts: BTreeMap<JobPartition, Offset>,
     /// No log start is fetched after a failure, because each could take a whole timeout.
     has_lookup_failed: bool,
+    /// The offsets that were read, in each partition with a letter of the queue.
+    read: Vec<LetterRange>,
     _memory: Reservation,
 }
 
@@ -112,6 +114,14 @@ impl Redrive {
             let hint = format!("`thalweg queue letters {queue}` shows the newest letters");
             return Err(Failure::new(FailureKind::NotFound, text).with_hint(hint));
         }
+        let read = ranges.iter().map(|range| LetterRange {
+            first: RecordAddress {
+                partition: range.partition.get(),
+                offset: range.offsets.start.get(),
+            },
+            last: range.offsets.end.get() - 1,
+        });
+        let read = read.filter(|range| letters.has_any_in(*range)).collect();
         let mut ledger = Ledger { sources, letter_topic: topic, given, gaps, ..Ledger::default() };
         for (source, entries) in letters.entries {
             ledger.add(source, entries, &letters.read_starts);
@@ -121,8 +131,18 @@ impl Redrive {
             ledger,
             log_starts: BTreeMap::new(),
             has_lookup_failed: false,
+            read,
             _memory: letters.memory,
         })
+    }
+
+    /// The ranges with which a later request chooses the same letters, and no newer letter.
+    pub fn ranges(&self) -> Vec<String> {
+        self.read.iter().map(ToString::to_string).collect()
+    }
+
+    pub const fn letter_count(&self) -> u64 {
+        self.ledger.letters
     }
 
     async fn find_log_start(&mut self, admin: &Admin, source: &JobPartition) {

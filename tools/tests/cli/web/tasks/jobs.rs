@@ -3,7 +3,8 @@
 use thalweg_client::Verdict;
 use thalweg_harness::until_blocking;
 
-use super::html::{attributes, element, text};
+use super::groups::{confirmed, submit};
+use super::html::{attributes, element, element_with, text};
 use super::queues::{await_status, started};
 use super::{Http, line, run_shown};
 use crate::cli::groups::worker::{DEAD_LETTERS, ORDERED};
@@ -29,15 +30,16 @@ fn stuck_key_is_freed_by_a_retry_and_a_skip() {
     let update = http.header("thalweg-refresh", "1").get("/groups/mail/jobs").good().text();
     assert!(!update.contains("data-job"));
 
-    let page = http.form("/groups/mail/retry", &[("job", "events:0/0")]).good().text();
+    let listed = http.get("/groups/mail/jobs").good().text();
+    let page = submit(&http, element(&listed, "job-list"), &[("job", "events:0/0")]).good().text();
     assert_eq!(text(&page, "done"), "Job events:0/0 is ready now.");
     run_shown(&broker, &page).good();
     worker.take(&["<1"]);
 
-    let refused = http.form("/groups/mail/skip", &[("job", "events:0/0")]);
+    let refused = confirmed(&http, "/groups/mail/skip", &[("job", "events:0/0")]);
     assert_eq!(refused.status, 409);
     assert!(text(&refused.text(), "is-running").contains("loses its lock"));
-    let page = http.form("/groups/mail/skip", &[("job", "events:0/0"), ("force", "on")]).good();
+    let page = submit(&http, element(&refused.text(), "change"), &[]).good();
     assert!(text(&page.text(), "done").contains("its dead letter goes to topic dead"));
     worker.postpone(&worker.take(&["<2"])[0]);
     run_shown(&broker, &http.get("/groups/mail/skip?job=events:0/2").good().text()).good();
@@ -53,13 +55,13 @@ fn job_without_a_letter_is_dropped_only_by_name() {
     let page = http.get("/groups/mail/skip?job=events:0/0").good().text();
     assert!(text(&page, "delete-form").contains("no dead-letter topic"), "{page}");
     let fields = [("job", "events:0/0"), ("no_dead_letter", "on"), ("confirm", "mail")];
-    http.form("/groups/mail/skip", &fields[..1]).failed(409, &["nothing was skipped"]);
+    http.form("/groups/mail/skip", &fields[..1]).failed(409, &["Nothing was skipped"]);
     http.form("/groups/mail/skip", &fields[..2]).failed(400, &["type the name"]);
-    await_status(&broker, "retrying", [0, 0, 1, 0, 0]);
-    http.form("/groups/mail/skip", &fields).good();
+    await_status(&broker, "delayed", [0, 0, 1, 0, 0]);
+    submit(&http, element(&page, "delete-form"), &fields[2..]).good();
     await_status(&broker, "caught-up", [0; 5]);
     http.get("/groups/mail/letters").failed(409, &["no dead-letter topic"]);
-    http.form("/groups/mail/retry", &[("job", "<b>")]).failed(400, &["names no job"]);
+    confirmed(&http, "/groups/mail/retry", &[("job", "<b>")]).failed(400, &["names no job"]);
     http.get("/groups/nobody/jobs").failed(404, &["no queue"]);
 }
 
@@ -90,14 +92,32 @@ fn letters_are_listed_and_redriven() {
         http.get("/queues").good().text().contains("href=\"/groups/mail/letters\"")
     });
 
-    let page = http.form("/groups/mail/redrive", &[("letters", "0/1")]).good().text();
+    let page = http.get("/groups/mail/letters").good().text();
+    let page = submit(&http, element(&page, "letter-list"), &[("letters", "0/1")]).good().text();
+    for (letter, is_redriven) in [("0/0", false), ("0/1", true)] {
+        let row = element_with(&page, &format!(" data-letter=\"{letter}\""));
+        assert_eq!(
+            [row.contains(">redriven<"), !row.contains("<button")],
+            [is_redriven; 2],
+            "{row}"
+        );
+    }
+    assert!(line(&broker, "queue letters mail").good().stdout.contains("redriven; rejected"));
     assert!(text(&page, "done").starts_with("Redrove 1 job "), "{page}");
     worker.decide(&worker.take(&["b1"])[0], Verdict::Accept);
     run_shown(&broker, &page).good();
 
     line(&broker, "topic delete-records events --before 1").good();
-    let page = http.form("/groups/mail/redrive", &[("all", "on")]);
-    page.failed(409, &["Redrove 1 job ", "thalweg republish dead 0/0"]);
+    let all = http.get("/groups/mail/redrive").good().text();
+    assert!(text(&all, "change").contains("3 dead letters"), "{all}");
+    worker.publish("events", &["d1"]);
+    worker.reject(&worker.take(&["d1"])[0], "after the preview");
+    until_blocking("the letter", || {
+        line(&broker, "queue letters mail").good().stdout.contains("0/3")
+    });
+    let page = submit(&http, element(&all, "change"), &[]).good().text();
+    assert!(text(&page, "done").starts_with("Redrove 1 job from 3 letters"), "{page}");
+    assert!(page.contains("thalweg republish dead 0/0"), "{page}");
     worker.take(&["c1"]);
 }
 
@@ -106,14 +126,64 @@ fn queue_is_paused_and_resumed() {
     let (_folder, broker, worker) = started(&[]);
     let http = Http::of(&broker);
     worker.publish("events", &["a1"]);
-    assert_eq!(http.form("/groups/mail/pause", &[]).header("location"), Some("/groups/mail"));
+    assert_eq!(
+        confirmed(&http, "/groups/mail/pause", &[]).header("location"),
+        Some("/groups/mail")
+    );
     await_status(&broker, "paused", [0, 0, 0, 1, 0]);
     until_blocking("the console offers to resume", || {
         let page = http.get("/groups/mail").good().text();
         page.contains("The queue is paused") && page.contains("href=\"/groups/mail/resume\"")
     });
-    assert_eq!(http.form("/groups/mail/resume", &[]).status, 303);
+    let page = http.get("/groups/mail/resume").good().text();
+    assert_eq!(submit(&http, element(&page, "change"), &[]).status, 303);
     worker.take(&["a1"]);
     run_shown(&broker, &http.get("/groups/mail/pause").good().text()).good();
     await_status(&broker, "paused", [0, 1, 0, 0, 0]);
+}
+
+#[test]
+fn delayed_job_shows_its_last_error() {
+    let (_folder, broker, worker) = started(&[]);
+    let http = Http::of(&broker);
+    worker.publish("events", &["a1"]);
+    let job = http.send("POST", "/v1/queues/mail/receive?wait=50s", b"").good().json();
+    let receipt = job["receipt"].as_str().unwrap();
+    let release = format!("/v1/queues/mail/release?receipt={receipt}&delay=1h&reason=%3Cb%3Efull");
+    http.send("POST", &release, b"").good();
+    let page = http.get("/groups/mail/jobs").good().text();
+    assert!(
+        text(&page, "jobs").contains("Last error: <b>full") && !page.contains("<b>full"),
+        "{page}"
+    );
+    assert!(line(&broker, "queue jobs mail").good().stdout.contains("<b>full"));
+    line(&broker, "queue retry mail events:0/0").good();
+    worker.take(&["a1"]);
+    assert!(http.get("/v1/queues/mail/jobs").good().json()["jobs"][0]["last_error"].is_null());
+}
+
+#[test]
+fn old_pages_change_no_job_of_a_newer_topic() {
+    let (_folder, broker, worker) = started(&[DEAD_LETTERS]);
+    line(&broker, "topic create dead --partitions 1").good();
+    let http = Http::of(&broker);
+    worker.publish("events", &["a1", "b1"]);
+    let receipts = worker.take(&["a1", "b1"]);
+    worker.postpone(&receipts[0]);
+    worker.reject(&receipts[1], "bad");
+    await_status(&broker, "delayed", [0, 0, 1, 0, 0]);
+    let forms = [
+        ("jobs", "job-list", &[("job", "events:0/0")][..]),
+        ("skip?job=events:0/0", "change", &[]),
+        ("letters", "letter-list", &[("letters", "0/0")]),
+        ("redrive", "change", &[]),
+        ("pause", "change", &[]),
+    ];
+    let pages = forms.map(|(path, ..)| http.get(&format!("/groups/mail/{path}")).good().text());
+    line(&broker, "queue delete mail --yes").good();
+    line(&broker, "topic delete events --purge --yes").good();
+    line(&broker, "queue create mail --topic events --create-topics").good();
+    for ((_, id, typed), page) in forms.into_iter().zip(pages) {
+        submit(&http, element(&page, id), typed).failed(409, &["has changed since your preview"]);
+    }
 }

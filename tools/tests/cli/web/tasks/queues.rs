@@ -9,6 +9,7 @@ use thalweg_harness::{Broker, thalweg, until_blocking};
 use thalweg_launcher::process::{self, ANY_PORT};
 use thalweg_protocol::native::{DescribeGroupsRequest, GroupKind, ListGroupsRequest, Request};
 
+use super::groups::submit;
 use super::html::{attributes, element, text};
 use super::{Http, line};
 use crate::cli::groups::worker::{DEAD_LETTERS, ORDERED, Worker};
@@ -194,7 +195,7 @@ fn finished_record_counts_as_a_commit() {
     let receipts = worker.take(&["a1", "b1"]);
     worker.postpone(&receipts[0]);
     worker.decide(&receipts[1], Verdict::Accept);
-    let described = await_status(&broker, "retrying", [0, 0, 1, 0, 0]);
+    let described = await_status(&broker, "delayed", [0, 0, 1, 0, 0]);
     assert_eq!(described["partitions"][0]["committed"], 0);
     // The first commit is the creation. Locks and releases do not count.
     assert!(described["commits_per_minute"].as_u64().unwrap() <= 1, "{described}");
@@ -300,4 +301,57 @@ fn form_creates_a_queue_or_shows_the_command_for_it() {
     let described = || line(&broker, "queue describe packers").good().stdout;
     assert!(["lock 2min", "share.ordering", "extra"].iter().all(|part| described().contains(part)));
     super::run_shown(&broker, &shown).failed(1, &["queue packers exists already"]);
+}
+
+#[test]
+fn long_first_delay_is_kept() {
+    let (_folder, broker, http) = super::started();
+    let create = |backoff| {
+        http.form("/new-queue", &[("name", "mail"), ("topics", "events"), ("backoff", backoff)])
+    };
+    create("soon").failed(400, &["Back-off"]);
+    assert_eq!(create("1h").status, 303);
+    for (options, first_ms, max_ms) in [
+        ("--attempts 3", 3_600_000, 3_600_000),
+        ("--backoff 1min", 60_000, 3_600_000),
+        ("--backoff 2h", 7_200_000, 7_200_000),
+        ("--backoff 3h --config share.retry.backoff.max.ms=4h", 10_800_000, 14_400_000),
+    ] {
+        let queue =
+            line(&broker, &format!("queue alter mail {options} --output json")).good().json();
+        assert_eq!(
+            [&queue["backoff_ms"], &queue["backoff_max_ms"]],
+            [first_ms, max_ms],
+            "{options}"
+        );
+    }
+}
+
+#[test]
+fn reset_of_a_queue_counts_jobs_and_its_undo_warns() {
+    let (_folder, broker, worker) = started(&[]);
+    let http = Http::of(&broker);
+    let jobs = ["a1", "b1", "c1", "d1", "e1"];
+    worker.publish("events", &jobs);
+    let receipts = worker.take(&jobs);
+    worker.postpone(&receipts[0]);
+    for receipt in &receipts[1..] {
+        worker.decide(receipt, Verdict::Accept);
+    }
+    await_status(&broker, "delayed", [0, 0, 1, 0, 0]);
+    let effect = "The queue will give up 1 unfinished job.";
+    assert!(line(&broker, "group reset mail --to end").good().stderr.contains(effect));
+    let preview = http.get("/groups/mail/reset?to=end").good().text();
+    assert_eq!(text(&preview, "reset-summary"), effect);
+    assert!(text(&preview, "reset-plan").contains("gives up 1"), "{preview}");
+    let page = http.get("/groups/mail").good().text();
+    assert_eq!(text(&page, "delete-submit"), "Delete the queue");
+
+    let done = submit(&http, element(&preview, "reset-offsets"), &[]).good().text();
+    let asked = submit(&http, element(&done, "reset-offsets"), &[]).good().text();
+    assert!(text(&asked, "undo-warning").contains("run again"), "{asked}");
+    assert_eq!(text(&asked, "reset-summary"), "The queue will run 5 finished jobs again.");
+    await_status(&broker, "caught-up", [0; 5]);
+    submit(&http, element(&asked, "question"), &[]).good();
+    worker.take(&jobs);
 }

@@ -30,6 +30,7 @@ fn queue_routes() -> Vec<Route> {
     vec![
         Route::post("/v1/queues", create)
             .named("createQueue", "Create a queue, and its dead-letter topic")
+            .query::<Consent>()
             .body::<QueueRequest>()
             .response::<Warned<QueueDone>>(StatusCode::CREATED)
             .response::<Warned<QueueDone>>(StatusCode::OK),
@@ -114,10 +115,18 @@ fn worker_routes() -> Vec<Route> {
 
 async fn create(
     caller: Caller,
-    _: Query<NoParameters>,
+    Query(Consent { yes }): Query<Consent>,
     JsonBody(request): JsonBody<QueueRequest>,
 ) -> Result<(StatusCode, Json<Warned<QueueDone>>), HttpError> {
-    let done = queues::create(&caller.client().admin(), &request).await?;
+    request.check()?;
+    let admin = caller.client().admin();
+    if !yes {
+        let losses = queues::GroupConversion::find(&admin, &request.group).await?.losses;
+        if !losses.is_empty() {
+            return Err(HttpError::consent_required(&losses));
+        }
+    }
+    let done = queues::create(&admin, &request).await?;
     Ok((if done.result.created { StatusCode::CREATED } else { StatusCode::OK }, Json(done)))
 }
 

@@ -3,15 +3,20 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Html, html};
 use serde::Deserialize;
-use thalweg_operations::queues::{self, QueueOptions, QueueRequest};
+use thalweg_client::access::Operation;
+use thalweg_operations::queues::{self, GroupConversion, QueueOptions, QueueRequest};
+use thalweg_operations::read::StartFrom;
 use thalweg_operations::values;
 
+use super::frame::forbidden;
 use crate::error::HttpError;
 use crate::extract::Form;
 use crate::pages::command_line::CommandLine;
 use crate::pages::form;
+use crate::pages::question::Question;
 use crate::pages::ui::{self, Icon, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::rights::AclResource;
 use crate::route::Route;
 
 /// The most topics that the form suggests.
@@ -40,6 +45,13 @@ struct QueueFields {
     dead_letter_topic: String,
 }
 
+/// Whether the viewer may create a queue with some name.
+pub(in crate::pages) fn may_create(viewer: &Viewer) -> bool {
+    [Operation::Read, Operation::AlterConfigs]
+        .into_iter()
+        .all(|operation| viewer.may(operation, AclResource::AnyGroup))
+}
+
 async fn blank(viewer: Viewer) -> Response {
     QueueFields::default().page(&viewer, None)
 }
@@ -49,19 +61,20 @@ async fn command(viewer: Viewer, Form(fields): Form<QueueFields>) -> Html {
 }
 
 async fn create(viewer: Viewer, Form(fields): Form<QueueFields>) -> Response {
-    let warnings = match fields.create(&viewer).await {
-        Ok(warnings) => warnings,
-        Err(error) => return fields.page(&viewer, Some(&error)),
-    };
-    viewer.resample().await;
-    let name = fields.name.trim();
-    let href = links::group(name);
-    if warnings.is_empty() {
-        return Redirect::to(&href).into_response();
+    fields.create(&viewer).await.unwrap_or_else(|error| fields.page(&viewer, Some(&error)))
+}
+
+/// The question, if a consumer group has the name and the user has not agreed to its conversion.
+fn question(viewer: &Viewer, conversion: &GroupConversion) -> Option<Response> {
+    if conversion.losses.is_empty() {
+        return None;
     }
-    let done = html! { "Queue " a href=(href) { (ui::name(name)) } " is created." };
-    let body = html! { div.stack { (ui::notice(Tone::Good, &done)) (form::warnings(&warnings)) } };
-    viewer.page(head(), &body)
+    let effect = html! {
+        p { "A consumer group has this name. Choose another name, unless that group is to become the queue." }
+        div #conversion { (ui::notice(Tone::Warn, &ui::prose(&conversion.losses.join("\n")))) }
+    };
+    Question { head: head(), effect, button: "Turn the group into a queue", back: "/new-queue" }
+        .unless_confirmed(viewer, conversion)
 }
 
 fn head() -> PageHead {
@@ -88,14 +101,17 @@ impl QueueFields {
         self.topics.split([',', ' ']).filter(|topic| !topic.is_empty())
     }
 
-    /// Returns the warnings.
-    async fn create(&self, viewer: &Viewer) -> Result<Vec<String>, HttpError> {
+    fn request(&self) -> Result<QueueRequest, HttpError> {
+        // Checked here, so that a refusal has the label of its field.
+        form::optional("Start", &self.from, str::parse::<StartFrom>)?;
+        form::optional("Lock", &self.lock, values::duration_with_unit)?;
+        form::optional("Back-off", &self.backoff, values::duration_with_unit)?;
         let options = QueueOptions {
             topics: self.topics().map(str::to_owned).collect(),
             create_topics: self.create_topics,
             from: filled(&self.from),
             ordered: self.ordered.then_some(true),
-            attempts: form::optional("attempts", &self.attempts, values::whole)?,
+            attempts: form::optional("Attempts", &self.attempts, values::whole)?,
             lock: filled(&self.lock),
             backoff: filled(&self.backoff),
             dead_letter_topic: filled(&self.dead_letter_topic),
@@ -103,7 +119,27 @@ impl QueueFields {
         };
         let group = self.name.trim().to_owned();
         let request = QueueRequest { group, if_not_exists: false, options };
-        Ok(queues::create(&viewer.client.admin(), &request).await?.warnings)
+        request.check()?;
+        Ok(request)
+    }
+
+    async fn create(&self, viewer: &Viewer) -> Result<Response, HttpError> {
+        let request = self.request()?;
+        let admin = viewer.client.admin();
+        let conversion = GroupConversion::find(&admin, &request.group).await?;
+        if let Some(page) = question(viewer, &conversion) {
+            return Ok(page);
+        }
+        let warnings = queues::create(&admin, &request).await?.warnings;
+        viewer.resample().await;
+        let href = links::group(&request.group);
+        if warnings.is_empty() {
+            return Ok(Redirect::to(&href).into_response());
+        }
+        let done = html! { "Queue " a href=(href) { (ui::name(&request.group)) } " is created." };
+        let body =
+            html! { div.stack { (ui::notice(Tone::Good, &done)) (form::warnings(&warnings)) } };
+        Ok(viewer.page(head(), &body))
     }
 
     fn command(&self) -> CommandLine<'_> {
@@ -147,18 +183,20 @@ impl QueueFields {
                 div.fields {
                     (optional_field("Attempts", "attempts", &self.attempts, "5", "0 is unlimited"))
                     (optional_field("Lock", "lock", &self.lock, "30s", "The time to finish a job, or to renew its lock"))
-                    (optional_field("Back-off", "backoff", &self.backoff, "1s", "The first delay; it doubles with each attempt"))
+                    (optional_field("Back-off", "backoff", &self.backoff, "1s", "The first delay; it doubles up to 15min, and a longer one stays as it is"))
                 }
                 div.fields {
-                    (optional_field("Start", "from", &self.from, "beginning", "beginning, end, a time, or how long ago (1h)"))
+                    (optional_field("Start", "from", &self.from, "beginning", "beginning, end, a time (UTC without a zone), or how long ago (1h)"))
                     (optional_field("Dead-letter topic", "dead_letter_topic", &self.dead_letter_topic, "dlq.NAME",
                         "For jobs that are rejected or out of attempts"))
                 }
-                div.buttons {
-                    button #queue-submit .primary disabled[!viewer.may_change] {
-                        (ui::icon(Icon::Plus)) "Create the queue"
+                @if may_create(viewer) {
+                    div.buttons {
+                        button #queue-submit .primary { (ui::icon(Icon::Plus)) "Create the queue" }
+                        a.button.quiet href="/queues" { "Cancel" }
                     }
-                    a.button.quiet href="/queues" { "Cancel" }
+                } @else {
+                    (forbidden(viewer))
                 }
                 (self.command().markup(viewer))
             }

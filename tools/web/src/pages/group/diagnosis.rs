@@ -45,6 +45,7 @@ fn tone(group: &Diagnosed) -> Tone {
     let needs_attention = |findings: QueueFindings| findings.has_failures() || findings.is_paused();
     match (group.status, group.status.severity()) {
         (_, Severity::Grave) => Tone::Bad,
+        (Status::Unknown, _) => Tone::Unknown,
         _ if group.queue_findings.is_some_and(needs_attention) => Tone::Warn,
         (Status::NoOffsets | Status::NoCommits | Status::Coordinating, _) => Tone::Plain,
         (Status::Behind | Status::HiddenTopics, _) => Tone::Unknown,
@@ -96,10 +97,9 @@ fn further_links(group: &Diagnosed) -> Html {
                 " See " a #next-record href={ (next) "?seek=next" } { "the next record" } "."
             }
         },
-        Status::StuckPartition
-        | Status::UnwrittenLetters
-        | Status::HeldByKey
-        | Status::Retrying => oldest_record(group, partition),
+        Status::StuckPartition | Status::UnwrittenLetters | Status::HeldByKey | Status::Delayed => {
+            oldest_record(group, partition)
+        }
         Status::HotPartition => html! {
             " See " a href={ (links::topic(&partition.topic)) "?partition=" (partition.partition) } {
                 "its newest records"

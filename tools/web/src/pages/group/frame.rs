@@ -2,10 +2,14 @@
 
 use axum::response::Response;
 use maud::{Html, html};
+use thalweg_client::access::Operation;
+use thalweg_operations::Preview;
 use thalweg_operations::monitor::Status;
 
+use crate::pages::question::{Question, previewed};
 use crate::pages::ui::{self, Icon, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::rights::AclResource;
 
 /// Only a queue has tabs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +38,9 @@ pub(super) fn frame(viewer: &Viewer, name: &str, current: Tab, body: &Html) -> R
     let findings = group.and_then(|it| it.queue_findings);
     let summary = html! {
         @if let Some(group) = group {
-            @if findings.is_some() {
+            @if group.status == Status::Unknown || viewer.snapshot.silence.is_some() {
+                (ui::badge(Tone::Unknown, "unknown"))
+            } @else if findings.is_some() {
                 (ui::badge(Tone::Plain, "queue"))
                 @if !group.note().is_empty() { (ui::badge(Tone::Warn, &group.note())) }
             } @else if group.members.is_empty() && group.progress.absent_for.is_none() {
@@ -45,12 +51,12 @@ pub(super) fn frame(viewer: &Viewer, name: &str, current: Tab, body: &Html) -> R
         }
     };
     let actions = html! {
-        @if let Some(findings) = findings {
+        @if let Some(findings) = findings.filter(|_| may(viewer, Operation::AlterConfigs, name)) {
             a #pause .button data-live href={ (href) @if findings.is_paused() { "/resume" } @else { "/pause" } } {
                 @if findings.is_paused() { (ui::icon(Icon::Play)) "Resume" } @else { (ui::icon(Icon::Pause)) "Pause" }
             }
         }
-        @if group.is_none_or(|it| it.status != Status::Coordinating) {
+        @if may_consume(viewer, name) && group.is_none_or(|it| it.status != Status::Coordinating) {
             a #reset .button href={ (href) "/reset" } data-key="r" data-key-help="Reset offsets" {
                 (ui::icon(Icon::Undo)) "Reset offsets"
             }
@@ -80,30 +86,71 @@ fn below_list(viewer: &Viewer, group: &str, title: &str) -> PageHead {
     }
 }
 
-/// The form that confirms a change. `effect` may contain hidden fields, and `back` is the page for
-/// those who cancel.
-pub(super) fn confirmation(
-    viewer: &Viewer,
-    action: &str,
-    effect: &Html,
-    button: &str,
-    back: &str,
-) -> Html {
-    html! {
-        form #change .form method="post" action=(action) {
-            (effect)
-            @if viewer.may_change {
-                div.buttons {
-                    button #confirm .primary { (button) }
-                    a.button.quiet href=(back) { "Cancel" }
+pub(super) fn may(viewer: &Viewer, operation: Operation, group: &str) -> bool {
+    viewer.may(operation, AclResource::Group(group))
+}
+
+/// Whether the viewer may reset the group, and retry, skip and redrive its jobs.
+pub(super) fn may_consume(viewer: &Viewer, group: &str) -> bool {
+    may(viewer, Operation::Read, group)
+}
+
+/// A change of a group that the user must confirm.
+pub(super) struct Step<'a> {
+    pub(super) group: &'a str,
+    /// The title of the page, and the text of its button.
+    pub(super) title: &'a str,
+    /// The right on the group that the change needs.
+    pub(super) right: Operation,
+    pub(super) effect: Html,
+    /// The tab for those who cancel, such as `/jobs`.
+    pub(super) back: &'a str,
+}
+
+impl Step<'_> {
+    /// The form that posts the hidden `fields` to `path` below the group.
+    pub(super) fn form(
+        &self,
+        viewer: &Viewer,
+        path: &str,
+        fields: &Html,
+        preview: &impl Preview,
+    ) -> Html {
+        let href = links::group(self.group);
+        html! {
+            @if may(viewer, self.right, self.group) {
+                form #change .form method="post" action={ (href) (path) } {
+                    (self.effect) (fields) (previewed(preview))
+                    div.buttons {
+                        button #confirm .primary { (self.title) }
+                        a.button.quiet href={ (href) (self.back) } { "Cancel" }
+                    }
                 }
             } @else {
-                (read_only())
+                div #change .form { (self.effect) (forbidden(viewer)) }
             }
         }
     }
+
+    /// See [`Question::unless_confirmed`].
+    pub(super) fn unless_confirmed(
+        self,
+        viewer: &Viewer,
+        preview: &impl Preview,
+    ) -> Option<Response> {
+        let back = format!("{}{}", links::group(self.group), self.back);
+        let head = head(viewer, self.group, self.title);
+        Question { head, effect: self.effect, button: self.title, back: &back }
+            .unless_confirmed(viewer, preview)
+    }
 }
 
-pub(super) fn read_only() -> Html {
-    ui::notice(Tone::Plain, &html! { "This console changes nothing. Use the command." })
+/// Stands in the place of a form that the viewer may not send.
+pub(super) fn forbidden(viewer: &Viewer) -> Html {
+    let text = if viewer.may_change {
+        "Your user has no right to make this change."
+    } else {
+        "This console changes nothing. Use the command."
+    };
+    ui::notice(Tone::Plain, &html! { (text) })
 }

@@ -44,7 +44,7 @@ pub(super) fn notes(notes: &[String]) -> Html {
 
 pub(super) fn report(changed: &ChangedJobs) -> ChangeNotice {
     let messages: Vec<_> =
-        changed.jobs.iter().map(|job| sentence(&job.message.for_http())).collect();
+        changed.jobs.iter().map(|job| sentence(&job.message.for_console())).collect();
     let result = messages.join("\n");
     if !changed.fulfilled {
         return Err(HttpError::new(StatusCode::CONFLICT, "conflict", result));

@@ -8,16 +8,19 @@ use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::TimestampMs;
+use thalweg_client::access::Operation;
+use thalweg_operations::Fingerprint;
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::queues::{self, JobChoice, JobFilter, JobListing, JobStateName, ListedJob};
 use thalweg_units::timestamp;
 
-use super::frame::{Tab, frame};
+use super::frame::{Step, Tab, frame, may_consume};
 use super::job_parts;
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
 use crate::pages::command_line::CommandLine;
 use crate::pages::form::{self, ChangeNotice};
+use crate::pages::question::previewed;
 use crate::pages::ui::{self, Icon, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
@@ -91,12 +94,34 @@ async fn retry(
     Path(group): Path<String>,
     Query(wanted): Query<Wanted>,
     Form(chosen): Form<Chosen>,
-) -> Response {
+) -> Result<Response, HttpError> {
+    let identity = queues::identity(&viewer.client.admin(), &group).await?;
+    let effect = html! { p { "This runs the job " code { (ui::name(&chosen.job)) } " now." } };
+    let step = Step {
+        group: &group,
+        title: "Retry the job",
+        right: Operation::Read,
+        effect,
+        back: "/jobs",
+    };
+    if let Some(page) = step.unless_confirmed(&viewer, &identity) {
+        return Ok(page);
+    }
     let command = CommandLine::new("queue retry", &group).argument(&chosen.job);
     let choice = JobChoice { jobs: vec![chosen.job], ..JobChoice::default() };
     let changed = queues::retry(&viewer.client, &group, &choice).await.map_err(HttpError::from);
     let report = changed.and_then(|changed| job_parts::report(&changed));
-    tab(&viewer, &group, &wanted, Some(Retried { report, command })).await
+    Ok(tab(&viewer, &group, &wanted, Some(Retried { report, command })).await)
+}
+
+/// The listing, and the identity of the topics to which its positions refer.
+async fn read(
+    viewer: &Viewer,
+    group: &str,
+    wanted: &Wanted,
+) -> Result<(JobListing, Fingerprint), HttpError> {
+    let identity = queues::identity(&viewer.client.admin(), group).await?;
+    Ok((queues::list_jobs(&viewer.client, group, &wanted.filter()).await?, identity))
 }
 
 async fn tab(
@@ -105,8 +130,7 @@ async fn tab(
     wanted: &Wanted,
     retried: Option<Retried<'_>>,
 ) -> Response {
-    let listing = queues::list_jobs(&viewer.client, group, &wanted.filter()).await;
-    let listing = listing.map_err(HttpError::from);
+    let listing = read(viewer, group, wanted).await;
     let report = retried.as_ref().map(|it| &it.report);
     let refusal = report.map_or(listing.as_ref().err(), |report| report.as_ref().err());
     let body = html! {
@@ -115,7 +139,7 @@ async fn tab(
             @if let Some(retried) = &retried { (retried.command.markup(viewer)) }
             (wanted.form(group))
             @match &listing {
-                Ok(listing) => (jobs(viewer, wanted, listing)),
+                Ok((listing, identity)) => (jobs(viewer, wanted, listing, *identity)),
                 Err(error) => div #list-error { (ui::notice(Tone::Bad, &ui::prose(&error.message))) },
             }
             @if retried.is_none() { (wanted.command(group).markup(viewer)) }
@@ -170,7 +194,7 @@ impl Wanted {
     }
 }
 
-fn jobs(viewer: &Viewer, wanted: &Wanted, listing: &JobListing) -> Html {
+fn jobs(viewer: &Viewer, wanted: &Wanted, listing: &JobListing, identity: Fingerprint) -> Html {
     let group = &listing.group;
     let now = wall_clock();
     let is_filtered = !wanted.key.is_empty() || wanted.show != Selection::All;
@@ -179,7 +203,8 @@ fn jobs(viewer: &Viewer, wanted: &Wanted, listing: &JobListing) -> Html {
     html! {
         @if let Some(gap) = &listing.gap { (ui::notice(Tone::Warn, &ui::prose(gap))) }
         @if !listing.jobs.is_empty() {
-            form.scroll method="post" action=(wanted.href(group, "/retry", wanted.limit)) {
+            form #job-list .scroll method="post" action=(wanted.href(group, "/retry", wanted.limit)) {
+                (previewed(&identity))
                 table #jobs .cards {
                     thead { tr {
                         th { "Job" } th.grow { "Key" } th { "State" } th.num { "Attempts" }
@@ -207,6 +232,7 @@ fn row(viewer: &Viewer, group: &str, job: &ListedJob, now: TimestampMs) -> Html 
         state => (Tone::Plain, state.name()),
     };
     let time = job.due_at.or(job.locked_until).map(|ms| timestamp::print(TimestampMs::new(ms)));
+    let may_change = may_consume(viewer, group);
     let force = if job.state == JobStateName::Locked { "on" } else { "" };
     let skip = format!("{}/skip", links::group(group));
     let skip = links::with_query(&skip, &[("job", &job.job), ("force", force)]);
@@ -217,12 +243,17 @@ fn row(viewer: &Viewer, group: &str, job: &ListedJob, now: TimestampMs) -> Html 
             td.state { (ui::badge(tone, state)) @if job.redriven { span.tag { "redriven" } } }
             td.num data-label="attempts" { (job.attempts) }
             td.num.dim[job.blocked == 0] data-label="blocks" { (job.blocked_text()) }
-            td.dim title=[time] { (job.timing(now)) }
+            td.dim title=[time] {
+                (job.timing(now))
+                @if let Some(error) = &job.last_error {
+                    div.finding.wraps.last-error { "Last error: " (ui::name(error)) }
+                }
+            }
             td.actions {
-                @if viewer.may_change && job.state == JobStateName::Delayed {
+                @if may_change && job.state == JobStateName::Delayed {
                     button.retry name="job" value=(job.job) title="Run the job now" { "Retry" }
                 }
-                @if !matches!(job.state, JobStateName::Dead | JobStateName::Waiting) {
+                @if may_change && !matches!(job.state, JobStateName::Dead | JobStateName::Waiting) {
                     a.button.skip-job href=(skip) title="Finish the job without running it" { "Skip" }
                 }
             }

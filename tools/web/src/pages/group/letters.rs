@@ -9,20 +9,22 @@ use std::time::Duration;
 
 use axum::response::Response;
 use maud::{Html, html};
+use thalweg_client::access::Operation;
 use thalweg_client::{Offset, StartAt, TimestampMs};
-use thalweg_operations::Failure;
 use thalweg_operations::queues::{
-    self, LetterFilter, LetterListing, ListedLetter, RedriveReport, RedriveRequest,
+    self, LetterFilter, LetterListing, ListedLetter, Redrive, RedriveReport, RedriveRequest,
 };
 use thalweg_operations::read::{End, RangeReader, ReadRequest, RecordAddress, Start};
 use thalweg_operations::values::{count, printable};
+use thalweg_operations::{Failure, Fingerprint};
 
-use super::frame::{Tab, confirmation, frame, head};
+use super::frame::{Step, Tab, frame, head, may_consume};
 use super::job_parts::{self, sentence};
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
 use crate::pages::command_line::CommandLine;
 use crate::pages::form;
+use crate::pages::question::previewed;
 use crate::pages::record::Preview;
 use crate::pages::ui::{self, Icon, Tone, links};
 use crate::pages::viewer::Viewer;
@@ -49,15 +51,17 @@ pub(super) fn routes() -> Vec<Route> {
 struct Letters {
     listing: LetterListing,
     previews: BTreeMap<RecordAddress, Preview>,
+    identity: Fingerprint,
 }
 
 impl Letters {
     async fn read(viewer: &Viewer, group: &str, filter: &LetterFilter) -> Result<Self, HttpError> {
+        let identity = queues::letters_identity(&viewer.client.admin(), group).await?;
         let listing = queues::list_letters(&viewer.client, group, filter).await?;
-        let mut letters = Self { listing, previews: BTreeMap::new() };
+        let mut letters = Self { listing, previews: BTreeMap::new(), identity };
         let reading = Box::pin(letters.read_previews(viewer));
         let problem = match tokio::time::timeout(VALUES_TIMEOUT, reading).await {
-            Ok(result) => result.err().map(|failure: Failure| failure.into_wording().for_http()),
+            Ok(result) => result.err().map(|failure: Failure| failure.into_wording().for_console()),
             Err(_) => Some("they did not arrive in time".to_owned()),
         };
         letters.listing.notes.extend(problem.map(|why| format!("some values are missing: {why}")));
@@ -110,23 +114,38 @@ async fn list(
     form::with_status(frame(&viewer, &group, Tab::Letters, &body), listing.as_ref().err())
 }
 
+/// The form names the letters that exist now, so that it redrives no later letter.
 async fn ask(viewer: Viewer, Path(group): Path<String>) -> Result<Response, HttpError> {
-    queues::require(&viewer.client.admin(), &group).await?;
+    const TITLE: &str = "Redrive all letters";
+    let identity = queues::letters_identity(&viewer.client.admin(), &group).await?;
+    let all = RedriveRequest { all: true, ..RedriveRequest::default() };
+    let budget = viewer.web.letters_budget();
+    let plan = Box::pin(Redrive::plan(&viewer.client, &group, &all, budget, |_| ())).await?;
+    let request = RedriveRequest { letters: plan.ranges(), ..RedriveRequest::default() };
+    let step = step(&group, TITLE, &count(plan.letter_count(), "dead letter"));
+    let fields = html! {
+        @for range in &request.letters { input type="hidden" name="letters" value=(range); }
+    };
+    let body = html! {
+        @if request.letters.is_empty() {
+            (ui::empty("There is no dead letter to redrive", &html! {}))
+        } @else {
+            (step.form(&viewer, "/redrive", &fields, &identity))
+            (command(&group, &request).markup(&viewer))
+        }
+    };
+    Ok(viewer.page(head(&viewer, &group, TITLE), &body))
+}
+
+fn step<'a>(group: &'a str, title: &'a str, letters: &str) -> Step<'a> {
     let effect = html! {
-        input type="hidden" name="all" value="on";
-        p { "This runs the jobs of all dead letters again, each as the next job of its key, and with further attempts." }
+        p { "This runs the jobs of " (ui::name(letters)) " again, each as the next job of its key, and with further attempts." }
         p {
             "It publishes nothing, so other readers of the topic see no job twice. "
             "It leaves out the letters that were redriven before, so you can repeat it."
         }
     };
-    let href = links::group(&group);
-    let action = format!("{href}/redrive");
-    let body = html! {
-        (confirmation(&viewer, &action, &effect, "Redrive all letters", &format!("{href}/letters")))
-        (command(&group, &RedriveRequest { all: true, ..RedriveRequest::default() }).markup(&viewer))
-    };
-    Ok(viewer.page(head(&viewer, &group, "Redrive all letters"), &body))
+    Step { group, title, right: Operation::Read, effect, back: "/letters" }
 }
 
 async fn redrive(
@@ -134,7 +153,16 @@ async fn redrive(
     Path(group): Path<String>,
     Query(filter): Query<LetterFilter>,
     Form(request): Form<RedriveRequest>,
-) -> Response {
+) -> Result<Response, HttpError> {
+    let identity = queues::letters_identity(&viewer.client.admin(), &group).await?;
+    let chosen = if request.all {
+        "all dead letters".to_owned()
+    } else {
+        format!("the dead letters at {}", request.letters.join(", "))
+    };
+    if let Some(page) = step(&group, "Redrive", &chosen).unless_confirmed(&viewer, &identity) {
+        return Ok(page);
+    }
     let budget = viewer.web.letters_budget();
     let report = queues::redrive(&viewer.client, &group, &request, true, budget).await;
     let report = report.map_err(HttpError::from);
@@ -142,15 +170,20 @@ async fn redrive(
     let body = html! {
         div.stack {
             @match &report {
-                Ok(report) => { (result(report)) (acceptance(&group, &filter, &request, report)) }
+                Ok(report) => { (result(report)) (acceptance(&filter, &request, report, identity)) }
                 Err(error) => (form::error(Some(error))),
             }
             (command(&group, &request).markup(&viewer))
             (letters(&viewer, listing.as_ref(), &filter))
         }
     };
-    let refusal = report.and_then(|report| Ok(report.check()?)).err();
-    form::with_status(frame(&viewer, &group, Tab::Letters, &body), refusal.as_ref())
+    // The status of a refusal would say that nothing was changed.
+    let refusal = match report {
+        Ok(report) if report.redriven > 0 => None,
+        Ok(report) => report.check().err().map(HttpError::from),
+        Err(error) => Some(error),
+    };
+    Ok(form::with_status(frame(&viewer, &group, Tab::Letters, &body), refusal.as_ref()))
 }
 
 fn command<'a>(group: &'a str, request: &RedriveRequest) -> CommandLine<'a> {
@@ -176,10 +209,10 @@ fn result(report: &RedriveReport) -> Html {
 
 /// Offers to repeat the request with each code of its refusals that the user can accept.
 fn acceptance(
-    group: &str,
     filter: &LetterFilter,
     request: &RedriveRequest,
     report: &RedriveReport,
+    identity: Fingerprint,
 ) -> Html {
     let is_open = |code: &&str| {
         report.codes.contains(code) && !request.accept.iter().any(|accepted| accepted == code)
@@ -187,7 +220,8 @@ fn acceptance(
     let codes: Vec<_> = RedriveRequest::acceptable().filter(is_open).collect();
     html! {
         @if !codes.is_empty() {
-            form #accept .buttons method="post" action=(href(group, "/redrive", filter, filter.limit)) {
+            form #accept .buttons method="post" action=(href(&report.group, "/redrive", filter, filter.limit)) {
+                (previewed(&identity))
                 @if request.all { input type="hidden" name="all" value="on"; }
                 @for letter in &request.letters { input type="hidden" name="letters" value=(letter); }
                 @for code in &request.accept { input type="hidden" name="accept" value=(code); }
@@ -221,7 +255,7 @@ fn href(group: &str, path: &str, filter: &LetterFilter, limit: Option<usize>) ->
 }
 
 fn letters(viewer: &Viewer, letters: Result<&Letters, &HttpError>, filter: &LetterFilter) -> Html {
-    let Letters { listing, previews } = match letters {
+    let Letters { listing, previews, identity } = match letters {
         Ok(letters) => letters,
         Err(error) => {
             return html! { div #list-error { (ui::notice(Tone::Warn, &ui::prose(&error.message))) } };
@@ -230,21 +264,24 @@ fn letters(viewer: &Viewer, letters: Result<&Letters, &HttpError>, filter: &Lett
     let topic = &listing.dead_letter_topic;
     let action = href(&listing.group, "/redrive", filter, filter.limit);
     let is_filtered = !reason(filter).is_empty();
+    let may_change = may_consume(viewer, &listing.group);
+    let open: Vec<_> = listing.letters.iter().filter(|it| it.redriven != Some(true)).collect();
     let nothing =
         if is_filtered { "No dead letter has such a reason" } else { "No dead letter was found" };
     html! {
         div.toolbar {
             (filter_form(listing, filter))
             // Beside a filtered list, "all" would be taken for the listed letters.
-            @if !is_filtered && (!listing.letters.is_empty() || listing.has_older) {
+            @if may_change && !is_filtered && (!open.is_empty() || listing.has_older) {
                 a #redrive-all .button href={ (links::group(&listing.group)) "/redrive" } {
                     (ui::icon(Icon::Undo)) "Redrive all"
                 }
-            } @else if !listing.letters.is_empty() && viewer.may_change {
+            } @else if may_change && !open.is_empty() {
                 (form::result_of("letter-filter", &html! {
                     form method="post" action=(action) {
-                        @for letter in &listing.letters { input type="hidden" name="letters" value=(letter.letter); }
-                        button #redrive-listed { (ui::icon(Icon::Undo)) "Redrive " (count(listing.letters.len(), "listed letter")) }
+                        (previewed(identity))
+                        @for letter in &open { input type="hidden" name="letters" value=(letter.letter); }
+                        button #redrive-listed { (ui::icon(Icon::Undo)) "Redrive " (count(open.len(), "listed letter")) }
                     }
                 }))
             }
@@ -256,13 +293,14 @@ fn letters(viewer: &Viewer, letters: Result<&Letters, &HttpError>, filter: &Lett
         @if listing.letters.is_empty() {
             (ui::empty(nothing, &html! { "A job gets a letter when it is rejected, skipped or out of attempts." }))
         } @else {
-            form.scroll method="post" action=(action) {
+            form #letter-list .scroll method="post" action=(action) {
+                (previewed(identity))
                 table #letters .cards {
                     thead { tr {
                         th { "Letter (UTC) and job" } th.job-content { "Key and value" } th.num { "Attempts" }
                         th.reason { "Reason" } td {}
                     } }
-                    tbody { @for letter in &listing.letters { (row(viewer, topic, letter, previews.get(&letter.place))) } }
+                    tbody { @for letter in &listing.letters { (row(topic, letter, previews.get(&letter.place), may_change)) } }
                 }
             }
         }
@@ -290,7 +328,7 @@ fn filter_form(listing: &LetterListing, filter: &LetterFilter) -> Html {
     }
 }
 
-fn row(viewer: &Viewer, topic: &str, letter: &ListedLetter, preview: Option<&Preview>) -> Html {
+fn row(topic: &str, letter: &ListedLetter, preview: Option<&Preview>, may_change: bool) -> Html {
     let time = job_parts::time(TimestampMs::new(letter.timestamp));
     let href = links::record(topic, letter.place.partition, letter.place.offset);
     html! {
@@ -311,7 +349,9 @@ fn row(viewer: &Viewer, topic: &str, letter: &ListedLetter, preview: Option<&Pre
             td.num data-label="attempts" { (letter.attempts) }
             td.reason title=(printable(&letter.reason)) { div { (ui::name(&letter.reason)) } }
             td.actions {
-                @if viewer.may_change {
+                @if letter.redriven == Some(true) {
+                    span.tag.redriven title="A redrive has dealt with this letter" { "redriven" }
+                } @else if may_change {
                     button.redrive name="letters" value=(letter.letter) title="Run the job again" { "Redrive" }
                 }
             }

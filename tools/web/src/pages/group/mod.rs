@@ -14,5 +14,6 @@ mod queue;
 mod reset;
 mod skip;
 
+pub(super) use create::may_create;
 pub(super) use diagnosis::{status, words};
 pub(super) use page::routes;

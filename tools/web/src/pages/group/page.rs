@@ -4,19 +4,21 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use axum::response::{Redirect, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Html, html};
 use serde::Deserialize;
-use thalweg_operations::groups::{self, QueueSettings};
-use thalweg_operations::monitor::{Diagnosed, Followed, Metric, MonitoredGroup, Status};
+use thalweg_client::access::Operation;
+use thalweg_operations::groups::{GroupDeletion, QueueSettings};
+use thalweg_operations::monitor::{Diagnosed, Followed, Metric, MonitoredGroup, Rate, Status};
 
 use super::diagnosis::{diagnosis, note};
-use super::frame::{Tab, frame};
+use super::frame::{Step, Tab, frame, may};
 use super::{create, jobs, letters, pause, queue, reset, skip};
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
 use crate::pages::command_line::CommandLine;
 use crate::pages::form::DeletionConfirmation;
+use crate::pages::question::previewed;
 use crate::pages::ui::{self, Figure, Paging, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
@@ -58,7 +60,16 @@ async fn page(
         viewer.client.admin().describe_group(&name).await?;
     }
     let is_queue = group.is_some_and(|it| it.queue.is_some());
-    let settings = if is_queue && viewer.snapshot.silence.is_none() {
+    let is_unknown =
+        viewer.snapshot.silence.is_some() || group.is_some_and(|it| it.status == Status::Unknown);
+    // A refresh takes neither the settings nor the form.
+    let may_ask = !is_unknown && !viewer.is_refresh;
+    let deletion = if may_ask && may(&viewer, Operation::Delete, &name) {
+        GroupDeletion::plan(&viewer.client.admin(), &name).await.ok()
+    } else {
+        None
+    };
+    let settings = if is_queue && may_ask {
         Some(QueueSettings::find(&viewer.client.admin(), &name).await)
     } else {
         None
@@ -83,12 +94,12 @@ async fn page(
         @if let Some(settings) = &settings {
             (ui::section("Settings", &html! {}, &queue::settings(settings.as_ref())))
         }
-        @if viewer.may_change {
+        @if let Some(deletion) = &deletion {
             details #delete .panel {
-                summary { "Delete the " @if is_queue { "queue" } @else { "group" } }
-                (DeletionConfirmation::form(&format!("{href}/delete"), "group", &name, &html! {
-                    p { "This deletes the committed offsets, also those in the trash, which are not shown. The group must have no members." }
-                    @if is_queue { p { "The settings and the dead letters of the queue stay." } }
+                summary { "Delete the " (deletion.noun()) }
+                (DeletionConfirmation::form(&format!("{href}/delete"), deletion.noun(), &name, &html! {
+                    (deletion_effect(deletion))
+                    (previewed(deletion))
                     (CommandLine::new("group delete", &name).markup(&viewer))
                 }))
             }
@@ -101,11 +112,31 @@ async fn delete(
     viewer: Viewer,
     Path(name): Path<String>,
     Form(confirmation): Form<DeletionConfirmation>,
-) -> Result<Redirect, HttpError> {
-    confirmation.check("group", &name)?;
-    groups::delete(&viewer.client.admin(), &name).await?;
+) -> Result<Response, HttpError> {
+    let admin = viewer.client.admin();
+    let deletion = GroupDeletion::plan(&admin, &name).await?;
+    confirmation.check(deletion.noun(), &name)?;
+    deletion.check_idle()?;
+    let title = format!("Delete the {}", deletion.noun());
+    let effect = deletion_effect(&deletion);
+    let step = Step { group: &name, title: &title, right: Operation::Delete, effect, back: "" };
+    if let Some(page) = step.unless_confirmed(&viewer, &deletion) {
+        return Ok(page);
+    }
+    let list = if deletion.unfinished_jobs.is_some() { "/queues" } else { "/groups" };
+    deletion.execute(&admin).await?;
     viewer.resample().await;
-    Ok(Redirect::to("/groups"))
+    Ok(Redirect::to(list).into_response())
+}
+
+fn deletion_effect(deletion: &GroupDeletion) -> Html {
+    html! {
+        p #deletion-effect { "This deletes " (ui::name(&deletion.subject())) "." }
+        p {
+            "Its offsets in the trash, which are not shown, are deleted too. It must have no members."
+            @if deletion.unfinished_jobs.is_some() { " Its settings and its dead letters stay." }
+        }
+    }
 }
 
 fn overview(viewer: &Viewer, group: &Diagnosed) -> Html {
@@ -141,7 +172,16 @@ fn overview(viewer: &Viewer, group: &Diagnosed) -> Html {
             (ui::chart("Lag in records", &[("lag", lag)]))
             (ui::chart("Records per second", &rates))
         }
+        @if awaits_commit(group) {
+            p #uncommitted .dim { "The members may be reading: a broker learns of that only by their next commit." }
+        }
     }
+}
+
+/// Whether the chart shows no reading, although nothing is known to be wrong.
+fn awaits_commit(group: &Diagnosed) -> bool {
+    let is_reading = matches!(group.status, Status::KeepingUp | Status::NoCommits | Status::Behind);
+    is_reading && group.queue.is_none() && group.read_per_second <= Some(Rate::default())
 }
 
 fn partitions(group: &MonitoredGroup, page: Option<usize>) -> Html {

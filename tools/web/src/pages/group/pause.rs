@@ -2,10 +2,11 @@
 //! it.
 
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::html;
+use maud::{Html, html};
+use thalweg_client::access::Operation;
 use thalweg_operations::queues;
 
-use super::frame::{confirmation, head};
+use super::frame::{Step, head};
 use crate::error::HttpError;
 use crate::extract::Path;
 use crate::pages::command_line::CommandLine;
@@ -49,19 +50,28 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 impl Switch {
+    fn step<'a>(&self, group: &'a str) -> Step<'a> {
+        let effect = html! { p { (self.effect) } };
+        Step { group, title: self.title, right: Operation::AlterConfigs, effect, back: "" }
+    }
+
     async fn ask(self, viewer: Viewer, Path(group): Path<String>) -> Result<Response, HttpError> {
-        queues::require(&viewer.client.admin(), &group).await?;
-        let href = links::group(&group);
-        let action = format!("{href}/{}", self.path);
+        let identity = queues::identity(&viewer.client.admin(), &group).await?;
+        let path = format!("/{}", self.path);
         let body = html! {
-            (confirmation(&viewer, &action, &html! { p { (self.effect) } }, self.title, &href))
+            (self.step(&group).form(&viewer, &path, &Html::default(), &identity))
             (CommandLine::new(self.subcommand, &group).markup(&viewer))
         };
         Ok(viewer.page(head(&viewer, &group, self.title), &body))
     }
 
     async fn apply(self, viewer: Viewer, Path(group): Path<String>) -> Result<Response, HttpError> {
-        let done = queues::set_paused(&viewer.client.admin(), &group, self.pauses).await?;
+        let admin = viewer.client.admin();
+        let identity = queues::identity(&admin, &group).await?;
+        if let Some(page) = self.step(&group).unless_confirmed(&viewer, &identity) {
+            return Ok(page);
+        }
+        let done = queues::set_paused(&admin, &group, self.pauses).await?;
         viewer.resample().await;
         let href = links::group(&group);
         if done.warnings.is_empty() {
