@@ -75,6 +75,7 @@ impl Web {
         while pause().await.is_some() {
             self.sessions().expire(clock::now());
             self.form_results().expire(clock::now());
+            self.callers().drop_logged_out(self.sessions());
             self.callers().expire(clock::now());
         }
     }

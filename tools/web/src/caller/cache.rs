@@ -1,4 +1,6 @@
 //! Keeps the clients of recent callers, so that a request needs no new connections and logins.
+//!
+//! A caller that has had sessions is dropped with the last of them, which closes its connections.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -8,6 +10,7 @@ use tokio::time::Instant;
 
 use super::client::{Caller, CallerId};
 use super::lines::Lines;
+use super::sessions::Sessions;
 use crate::error::HttpError;
 
 /// A further caller replaces the caller who has been idle longest.
@@ -25,6 +28,7 @@ pub(crate) struct Callers {
 struct Entry {
     caller: Caller,
     used: Instant,
+    had_session: bool,
 }
 
 impl Callers {
@@ -46,8 +50,25 @@ impl Callers {
         {
             entries.remove(&idlest);
         }
-        entries.insert(id, Entry { caller: caller.clone(), used: now });
+        entries.insert(id, Entry { caller: caller.clone(), used: now, had_session: false });
         Ok(caller)
+    }
+
+    /// Makes the caller end with its last session.
+    pub(super) fn note_session(&self, id: CallerId) {
+        if let Some(entry) = self.entries().get_mut(&id) {
+            entry.had_session = true;
+        }
+    }
+
+    /// Drops the callers whose sessions have all ended.
+    pub(crate) fn drop_logged_out(&self, sessions: &Sessions) {
+        let logged_in = sessions.callers();
+        let mut entries = self.entries();
+        for (id, _) in entries.extract_if(|id, entry| entry.had_session && !logged_in.contains(id))
+        {
+            self.lines.remove_empty_of(id);
+        }
     }
 
     pub(crate) const fn lines(&self) -> &Lines {

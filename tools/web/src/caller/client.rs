@@ -10,7 +10,7 @@ use thalweg_client::access::Operation;
 use thalweg_client::{Client, ClientBuilder, ConfigError};
 use thalweg_operations::read::RangeReader;
 use thalweg_registry_client::Decoder;
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::error::HttpError;
 use crate::rights::{AclResource, CallerRights};
@@ -50,6 +50,8 @@ struct State {
     decoder: Decoder,
     /// At most one value of each type.
     cached: Mutex<Vec<Arc<dyn Any + Send + Sync>>>,
+    dropped: CancellationToken,
+    _cancels_dropped: DropGuard,
 }
 
 impl Caller {
@@ -66,8 +68,18 @@ impl Caller {
     ) -> Result<Self, ConfigError> {
         let client = builder.clone().build()?;
         let decoder = Decoder::of_cluster(client.admin());
-        let cached = Mutex::default();
-        let state = Arc::new(State { id, user, login_options, builder, client, decoder, cached });
+        let dropped = CancellationToken::new();
+        let state = Arc::new(State {
+            id,
+            user,
+            login_options,
+            builder,
+            client,
+            decoder,
+            cached: Mutex::default(),
+            _cancels_dropped: dropped.clone().drop_guard(),
+            dropped,
+        });
         Ok(Self { state, session_ended: None, rights: None })
     }
 
@@ -99,6 +111,12 @@ impl Caller {
             let message = "this server is stopping; continue at another broker, or later";
             HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", message)
         })
+    }
+
+    /// Cancelled when the cache and the last request have dropped this caller. A task that has a
+    /// clone of its client must end then, or the connections would stay open.
+    pub(crate) fn dropped(&self) -> CancellationToken {
+        self.state.dropped.clone()
     }
 
     /// The client of all requests with these credentials.

@@ -62,6 +62,10 @@ impl Lines {
         self.state().remove_empty();
     }
 
+    pub(super) fn remove_empty_of(&self, caller: CallerId) {
+        self.state().lines.retain(|(id, _), line| *id != caller || !is_empty(line));
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

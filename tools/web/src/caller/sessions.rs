@@ -1,12 +1,13 @@
 //! The sessions of the console. A session stands for credentials, so it has no rights of its own.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::client::CallerId;
 use super::proof::Proof;
 
 /// A further session replaces the idlest session of the same user, or else the idlest of all.
@@ -64,6 +65,11 @@ impl Sessions {
 
     pub(super) fn user(&self, id: &str) -> Option<String> {
         self.sessions().get(id).map(|session| session.user.clone())
+    }
+
+    /// The callers that have a session.
+    pub(super) fn callers(&self) -> HashSet<CallerId> {
+        self.sessions().values().map(|session| session.proof.caller_id()).collect()
     }
 
     pub(super) fn end(&self, id: &str) {

@@ -114,9 +114,11 @@ impl Visitor {
     async fn begin_session(&self, proof: Proof) -> Result<HeaderValue, HttpError> {
         let id = random_token()?;
         let caller = self.check(Some(proof.clone())).await?;
-        self.end_session();
         let cookie = self.cookie.set(&id);
         self.web.sessions().begin(id, caller.user().unwrap_or_default(), proof, clock::now());
+        self.web.callers().note_session(caller.id());
+        // The new cookie replaces that of the browser's former session.
+        self.log_out();
         Ok(cookie)
     }
 
@@ -124,6 +126,11 @@ impl Visitor {
     pub(crate) fn session_id(&self) -> Option<CallerId> {
         let cookie = self.cookie.value.as_ref().filter(|_| self.authorization.is_none())?;
         (!cookie.is_empty()).then(|| CallerId::of(&["session", cookie]))
+    }
+
+    /// The name in the browser's client certificate.
+    pub(crate) fn certificate_user(&self) -> Option<&str> {
+        self.connection.logins.as_ref()?.certificate_user()
     }
 
     /// The user of the session, without a check of the credentials.
@@ -143,6 +150,7 @@ impl Visitor {
     fn end_session(&self) {
         if let Some(id) = &self.cookie.value {
             self.web.sessions().end(id);
+            self.web.callers().drop_logged_out(self.web.sessions());
         }
     }
 
@@ -162,7 +170,15 @@ impl Visitor {
                 if checked.as_ref().is_err_and(|error| error.status == StatusCode::UNAUTHORIZED) {
                     self.end_session();
                 }
-                Ok(checked?.in_session(session_ended))
+                let caller = checked?;
+                if let Some(ended) = &session_ended {
+                    self.web.callers().note_session(caller.id());
+                    // After a logout during the check, the check has cached the caller anew.
+                    if ended.is_cancelled() {
+                        self.end_session();
+                    }
+                }
+                Ok(caller.in_session(session_ended))
             }
         }
     }

@@ -44,11 +44,11 @@ struct Fields {
     next: String,
 }
 
-async fn page(web: Web, Query(query): Query<Parameters>) -> Response {
+async fn page(web: Web, visitor: Visitor, Query(query): Query<Parameters>) -> Response {
     if !web.has_logins() {
         return Redirect::to("/").into_response();
     }
-    form(&web, "", &query.next, None).into_response()
+    form(&web, "", &query.next, &certificate_notice(&visitor)).into_response()
 }
 
 async fn log_in(web: Web, visitor: Visitor, Form(fields): Form<Fields>) -> Response {
@@ -103,7 +103,20 @@ async fn log_out(visitor: Visitor) -> Response {
 }
 
 fn failed(web: &Web, user: &str, next: &str, error: &HttpError) -> Response {
-    (error.status, form(web, user, next, Some(error))).into_response()
+    let notice = html! {
+        div #login-error role="alert" { (ui::notice(Tone::Bad, &ui::prose(&error.message))) }
+    };
+    (error.status, form(web, user, next, &notice)).into_response()
+}
+
+/// Explains why a browser that has shown a certificate is still asked to log in.
+fn certificate_notice(visitor: &Visitor) -> Html {
+    let Some(user) = visitor.certificate_user() else { return html! {} };
+    let notice = html! {
+        "Your certificate names the user " code { (ui::name(user)) } ", but a certificate alone cannot log in here. "
+        "Use a password or a token, or run " code { "thalweg console" } " with that certificate on your machine."
+    };
+    html! { div #login-certificate { (ui::notice(Tone::Warn, &notice)) } }
 }
 
 /// The name by which people know the provider.
@@ -111,16 +124,14 @@ fn host_of(issuer: &str) -> &str {
     issuer.trim_start_matches("https://").split('/').next().unwrap_or(issuer)
 }
 
-fn form(web: &Web, user: &str, next: &str, error: Option<&HttpError>) -> Html {
+fn form(web: &Web, user: &str, next: &str, notice: &Html) -> Html {
     let provider = web.provider().map(|provider| host_of(provider.issuer()));
     let body = html! {
         main.entrance {
             div.brand { (ui::logo()) "Thalweg" }
             form #login .form method="post" action="/login" {
                 h1 { "Log in" }
-                @if let Some(error) = error {
-                    div #login-error role="alert" { (ui::notice(Tone::Bad, &ui::prose(&error.message))) }
-                }
+                (notice)
                 @if let Some(provider) = provider {
                     a #provider .button.primary href=(link::with_query(PROVIDER_PATH, &[("next", next)])) autofocus[user.is_empty()] {
                         "Log in with " (provider)

@@ -2,8 +2,8 @@
 //! past.
 //!
 //! Each set of credentials has its own sampler, which uses their client: no page can show more than
-//! its user may see. With logins, a sampler runs from the first visit until an hour after the last.
-//! Without logins, the only sampler always runs.
+//! its user may see. With logins, a sampler runs from the first visit until an hour after the last,
+//! or until the end of its last session. Without logins, the only sampler always runs.
 //!
 //! A *sampling round* polls the brokers, and publishes a `Snapshot`. A sampler runs a round every 2
 //! seconds while a page is open. Otherwise it pauses 3 seconds for each broker, but at least 10,
@@ -149,9 +149,11 @@ impl Sampler {
         };
         let sampler = Arc::clone(self);
         let stopping = web.stopping().clone();
+        let dropped = caller.dropped();
         tokio::spawn(async move {
             RUNNING.fetch_add(1, Ordering::Relaxed);
-            let ended = stopping.run_until_cancelled(Box::pin(worker.run())).await;
+            let running = dropped.run_until_cancelled(Box::pin(worker.run()));
+            let ended = stopping.run_until_cancelled(running).await.flatten();
             RUNNING.fetch_sub(1, Ordering::Relaxed);
             let silence = ended.and_then(Result::err).map(|error| {
                 Failure::quoting(FailureKind::Unavailable, &error.to_string())
@@ -196,10 +198,7 @@ impl Worker {
     }
 
     fn is_wanted(&self) -> bool {
-        // The worker and its task each hold the sampler. A third owner is the caller, unless it has
-        // been evicted.
-        let has_caller = Arc::strong_count(&self.sampler) > 2;
-        self.is_permanent || (has_caller && self.sampler.was_visited_within(UNVISITED_MAX))
+        self.is_permanent || self.sampler.was_visited_within(UNVISITED_MAX)
     }
 
     async fn round(&mut self) -> Result<(), AdminError> {
