@@ -52,7 +52,7 @@ impl AddArgs {
         let registry = Registry::of_cluster(self.connect.client()?.admin());
         let verdicts = schemas::check(&registry, &files).await?;
         for verdict in &verdicts {
-            let CompatibilityReport { subject, compatible, messages } = verdict;
+            let CompatibilityReport { subject, compatible, messages, .. } = verdict;
             if console.is_json() {
                 console.json(verdict)?;
                 continue;

@@ -6,13 +6,13 @@ use clap_complete::ArgValueCandidates;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::schemas::{
-    self, CompatibilitySetting, JsonPolicy, Mode, SettingChanges, Switch,
+    self, CompatibilitySetting, JsonPolicy, Mode, SchemaDeletion, SettingChanges, Switch,
 };
 use thalweg_operations::values::count;
 use thalweg_registry_client::{Registry, VersionName};
 
 use crate::complete;
-use crate::confirm::agree;
+use crate::confirm::{agree, as_previewed};
 use crate::connect::Connect;
 
 /// Options of `thalweg schema set`.
@@ -99,20 +99,11 @@ impl DeleteArgs {
             console.note(&format!("warning: {} is an alias for {}", name.subject, real.subject));
         }
         if !self.yes {
-            // Report a misspelt name before asking for confirmation.
-            schemas::show(&registry, name).await?;
-            let what = if name.version.is_some() { "version" } else { "all versions of" };
-            let effect = if self.permanent {
-                ", for good. Records that only these schemas describe can no longer be decoded."
-            } else {
-                ". Their records can still be decoded."
+            let preview = || SchemaDeletion::preview(&registry, name, Some(self.permanent));
+            let ask = |deletion: &SchemaDeletion| {
+                agree(console, &deletion.effect(), "subject", &deletion.name.subject)
             };
-            agree(
-                console,
-                &format!("This deletes {what} {real}{effect}"),
-                "subject",
-                &real.subject,
-            )?;
+            as_previewed(console, preview().await?, preview, ask).await?;
         }
         let deleted = schemas::delete(&registry, name, self.permanent).await?;
         if console.is_json() {

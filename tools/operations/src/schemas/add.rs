@@ -67,6 +67,19 @@ pub struct CompatibilityReport {
     pub compatible: bool,
     /// The reasons against it, or the limits of the check.
     pub messages: Vec<String>,
+    #[serde(skip)]
+    pub basis: CheckBasis,
+}
+
+/// The facts on which a [`CompatibilityReport`] rests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CheckBasis {
+    /// The registry has applied the subject's level.
+    Versions,
+    /// The subject has no version to compare with.
+    NewSubject,
+    /// The version with this number has the schema already.
+    Registered(i32),
 }
 
 /// Parses `NAME=SUBJECT[@VERSION]`. A name, such as a URL, may contain `=`.
@@ -122,14 +135,15 @@ pub fn check<'a>(
                 subject: schema.subject.clone(),
                 compatible: true,
                 messages: Vec::new(),
+                basis: CheckBasis::Versions,
             };
             match resolve(registry, schema, &earlier).await? {
                 Ok(document) => {
                     if let Some(known) = look_up(registry, &schema.subject, &document).await? {
                         earlier.insert(&schema.subject, known.version);
+                        verdict.basis = CheckBasis::Registered(known.version);
                     } else {
-                        (verdict.compatible, verdict.messages) =
-                            ask(registry, schema, &document).await?;
+                        verdict = ask(registry, schema, &document).await?;
                     }
                     let changed = document
                         .references()
@@ -163,7 +177,7 @@ async fn ask(
     registry: &Registry,
     schema: &NewSchema,
     document: &Document,
-) -> Result<(bool, Vec<String>), Failure> {
+) -> Result<CompatibilityReport, Failure> {
     #[derive(Deserialize)]
     struct Compatibility {
         is_compatible: bool,
@@ -179,11 +193,14 @@ async fn ask(
     let mut response: Compatibility =
         registry.send("POST", &path, document).await.map_err(|error| about(schema, error))?;
     let latest = VersionName::new(&schema.subject, None);
+    let mut basis = CheckBasis::Versions;
     if response.is_compatible && matches!(registry.version(&latest, false).await, Ok(None)) {
         response.messages.push("the subject is new, so nothing was compared".to_owned());
+        basis = CheckBasis::NewSubject;
     }
     response.messages.append(&mut response.warnings);
-    Ok((response.is_compatible, response.messages))
+    let Compatibility { is_compatible: compatible, messages, .. } = response;
+    Ok(CompatibilityReport { subject: schema.subject.clone(), compatible, messages, basis })
 }
 
 /// The schema with a number for each reference, or else the first reference whose subject does not

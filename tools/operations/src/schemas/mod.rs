@@ -8,6 +8,7 @@
 mod add;
 mod change;
 mod comparison;
+mod deletion;
 mod failure;
 mod import;
 mod listing;
@@ -18,12 +19,15 @@ mod subjects;
 mod text;
 mod topic;
 
-pub use add::{Added, CompatibilityReport, FormatName, NewSchema, add, check, reference};
+pub use add::{
+    Added, CheckBasis, CompatibilityReport, FormatName, NewSchema, add, check, reference,
+};
 pub use change::{
     CompatibilitySetting, Deleted, JsonPolicy, Mode, SettingChanges, SubjectSettings, Switch,
     delete, real_name, set, settings,
 };
 pub use clap::ValueEnum;
+pub use deletion::SchemaDeletion;
 pub use import::{Import, ImportReport};
 pub use log::{SchemaLog, SchemaMismatch, SchemaRescue, schema_labels};
 pub use subjects::{

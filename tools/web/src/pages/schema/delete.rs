@@ -3,18 +3,18 @@
 //! The version is in the path, because the server logs each change with its path, but without its
 //! query.
 
-use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::html;
-use serde::Deserialize;
-use thalweg_operations::schemas::{self, ShownVersion};
-use thalweg_operations::values::count;
+use maud::{Html, html};
+use thalweg_client::access::Operation;
+use thalweg_operations::schemas::{self, SchemaDeletion, ShownVersion};
 use thalweg_registry_client::VersionName;
 
+use super::rights;
 use crate::error::HttpError;
 use crate::extract::{Form, Path};
 use crate::pages::command_line::CommandLine;
 use crate::pages::form::{self, DeletionConfirmation};
+use crate::pages::question::{self, Question};
 use crate::pages::ui::{self, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
@@ -26,14 +26,6 @@ pub(super) fn routes() -> Vec<Route> {
         Route::get("/schemas/{subject}/versions/{version}/delete", ask_about_version),
         Route::post("/schemas/{subject}/versions/{version}/delete", delete_version),
     ]
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Fields {
-    confirm: String,
-    /// The kind of deletion that the form has described.
-    permanent: bool,
 }
 
 async fn ask_about_subject(
@@ -53,106 +45,104 @@ async fn ask_about_version(
 async fn delete_subject(
     viewer: Viewer,
     Path(subject): Path<String>,
-    Form(fields): Form<Fields>,
+    Form(typed): Form<DeletionConfirmation>,
 ) -> Result<Response, HttpError> {
-    Ok(Deletion::of(&viewer, &subject, None).await?.submit(&viewer, &fields).await)
+    Ok(Deletion::of(&viewer, &subject, None).await?.submit(&viewer, &typed).await)
 }
 
 async fn delete_version(
     viewer: Viewer,
     Path((subject, version)): Path<(String, i32)>,
-    Form(fields): Form<Fields>,
+    Form(typed): Form<DeletionConfirmation>,
 ) -> Result<Response, HttpError> {
-    Ok(Deletion::of(&viewer, &subject, Some(version)).await?.submit(&viewer, &fields).await)
+    Ok(Deletion::of(&viewer, &subject, Some(version)).await?.submit(&viewer, &typed).await)
 }
 
-struct Deletion {
-    /// Has no number for the whole subject.
-    name: VersionName,
-    shown: ShownVersion,
-    /// Whether the soft deletion has happened already.
-    is_permanent: bool,
-}
+struct Deletion(SchemaDeletion);
 
 impl Deletion {
     async fn of(viewer: &Viewer, subject: &str, version: Option<i32>) -> Result<Self, HttpError> {
-        let shown = schemas::show(&viewer.registry(), &VersionName::new(subject, version)).await?;
-        let is_permanent = shown.deleted_versions.contains(&shown.version);
-        // Behind an alias, the user must confirm the subject that loses its versions.
-        Ok(Self { name: VersionName::new(&shown.subject, version), shown, is_permanent })
+        let name = VersionName::new(subject, version);
+        Ok(Self(SchemaDeletion::preview(&viewer.registry(), &name, None).await?))
     }
 
-    async fn submit(&self, viewer: &Viewer, fields: &Fields) -> Response {
-        if let Err(error) = self.apply(viewer, fields).await {
-            return self.page(viewer, Some(&error));
+    async fn submit(&self, viewer: &Viewer, typed: &DeletionConfirmation) -> Response {
+        self.apply(viewer, typed).await.unwrap_or_else(|error| self.page(viewer, Some(&error)))
+    }
+
+    async fn apply(
+        &self,
+        viewer: &Viewer,
+        typed: &DeletionConfirmation,
+    ) -> Result<Response, HttpError> {
+        let SchemaDeletion { name, shown, is_permanent } = &self.0;
+        let ShownVersion { subject, version, versions, deleted_versions, .. } = shown;
+        typed.check("subject", subject)?;
+        let back = links::version(subject, *version);
+        let button = self.button();
+        let question = Question {
+            head: self.head(),
+            effect: self.effect(viewer),
+            button: &button,
+            back: &back,
+        };
+        if let Some(page) = question.unless_confirmed(viewer, &self.0) {
+            return Ok(page);
         }
-        let ShownVersion { subject, version, versions, deleted_versions, .. } = &self.shown;
-        let href = if !self.is_permanent {
-            links::version(subject, *version)
-        } else if self.name.version.is_some() && versions.len() + deleted_versions.len() > 1 {
+        schemas::delete(&viewer.registry(), name, *is_permanent).await?;
+        let href = if !is_permanent {
+            back
+        } else if name.version.is_some() && versions.len() + deleted_versions.len() > 1 {
             links::subject(subject)
         } else {
             "/schemas".to_owned()
         };
-        Redirect::to(&href).into_response()
-    }
-
-    async fn apply(&self, viewer: &Viewer, fields: &Fields) -> Result<(), HttpError> {
-        DeletionConfirmation::typed(&fields.confirm).check("subject", &self.name.subject)?;
-        if fields.permanent != self.is_permanent {
-            let state =
-                if self.is_permanent { "is soft-deleted already" } else { "is not soft-deleted" };
-            let message = format!("nothing was deleted: {} {state}", self.name);
-            return Err(HttpError::new(StatusCode::CONFLICT, "conflict", message));
-        }
-        schemas::delete(&viewer.registry(), &self.name, self.is_permanent).await?;
-        Ok(())
+        Ok(Redirect::to(&href).into_response())
     }
 
     fn page(&self, viewer: &Viewer, error: Option<&HttpError>) -> Response {
-        let ShownVersion { subject, version, id, versions, deleted_versions, .. } = &self.shown;
-        let (title, extent) = if self.name.version.is_some() {
-            (
-                format!("Delete version {version}"),
-                format!("version {version}, which has the id {id}"),
-            )
-        } else {
-            let all = if self.is_permanent { deleted_versions } else { versions };
-            (
-                "Delete the subject".to_owned(),
-                format!("the subject with {}", count(all.len(), "version")),
-            )
-        };
-        let name = self.name.to_string();
-        let command = CommandLine::new("schema delete", &name);
-        let effect = html! {
-            (form::error(error))
-            @if self.is_permanent {
-                div #losses { (ui::notice(Tone::Warn, &html! {
-                    "This permanently deletes " (extent) ". Its records can no longer be decoded, "
-                    "unless another version has the same id. It cannot be undone."
-                })) }
-                input type="hidden" name="permanent" value="true";
-                (command.flag("--permanent").markup(viewer))
-            } @else {
-                p #losses {
-                    "This soft-deletes " (extent) ". Its records can still be decoded, "
-                    "but producers no longer find it, and new versions are not checked against it."
-                }
-                (command.markup(viewer))
-            }
-        };
-        let action = links::schema_deletion(subject, self.name.version);
-        let button = if self.is_permanent { "Delete permanently" } else { &title };
+        let ShownVersion { subject, version, .. } = &self.0.shown;
+        let effect = html! { (form::error(error)) (self.effect(viewer)) };
+        let action = links::schema_deletion(subject, self.0.name.version);
         let body = html! {
-            @if viewer.may_change {
-                (DeletionConfirmation::form_with_button(&action, button, subject, &effect))
+            @if rights::may(viewer, Operation::Delete, Some(subject)) {
+                @let effect = html! { (effect) (question::previewed(&self.0)) };
+                (DeletionConfirmation::form_with_button(&action, &self.button(), subject, &effect))
             } @else {
                 (effect)
             }
             p { a #delete-cancel href=(links::version(subject, *version)) { "Keep it" } }
         };
-        let head = PageHead::new(Section::Schemas, &title).crumb("Schemas", "/schemas");
-        form::with_status(viewer.page(head.crumb(subject, &links::subject(subject)), &body), error)
+        form::with_status(viewer.page(self.head(), &body), error)
+    }
+
+    fn effect(&self, viewer: &Viewer) -> Html {
+        let name = self.0.name.to_string();
+        let command = CommandLine::new("schema delete", &name);
+        let effect = ui::name(&self.0.effect());
+        html! {
+            @if self.0.is_permanent {
+                div #losses { (ui::notice(Tone::Warn, &effect)) }
+                (command.flag("--permanent").markup(viewer))
+            } @else {
+                p #losses { (effect) }
+                (command.markup(viewer))
+            }
+        }
+    }
+
+    fn title(&self) -> String {
+        let version = self.0.name.version;
+        version.map_or_else(|| "Delete the subject".to_owned(), |it| format!("Delete version {it}"))
+    }
+
+    fn button(&self) -> String {
+        if self.0.is_permanent { "Delete permanently".to_owned() } else { self.title() }
+    }
+
+    fn head(&self) -> PageHead {
+        let subject = &self.0.name.subject;
+        let head = PageHead::new(Section::Schemas, &self.title()).crumb("Schemas", "/schemas");
+        head.crumb(subject, &links::subject(subject))
     }
 }

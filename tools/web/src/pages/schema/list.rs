@@ -3,10 +3,11 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Html, ToHtml, html};
 use serde::Deserialize;
+use thalweg_client::access::Operation;
 use thalweg_operations::schemas::{self, SubjectSummary};
 use thalweg_operations::values::count;
 
-use super::{delete, register, settings, subject};
+use super::{delete, register, rights, settings, subject};
 use crate::error::HttpError;
 use crate::extract::Query;
 use crate::pages::command_line::CommandLine;
@@ -75,8 +76,10 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
         }
     };
     let actions = html! {
-        @if viewer.may_change {
+        @if rights::may(&viewer, Operation::AlterConfigs, None) {
             a #schema-settings .button href=(links::schema_settings(None)) { "Settings" }
+        }
+        @if rights::may_register(&viewer) {
             a #new-schema .button.primary href="/new-schema" data-key="n" data-key-help="Register a schema" {
                 (ui::icon(Icon::Plus)) "New schema"
             }

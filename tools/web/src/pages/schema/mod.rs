@@ -4,6 +4,7 @@
 mod delete;
 mod list;
 mod register;
+mod rights;
 mod settings;
 mod subject;
 

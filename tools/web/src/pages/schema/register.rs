@@ -4,15 +4,15 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Html, html};
 use serde::Deserialize;
-use thalweg_operations::Warned;
-use thalweg_operations::schemas::{self, FormatName, NewSchema};
+use thalweg_operations::schemas::{self, CheckBasis, CompatibilityReport, FormatName, NewSchema};
 use thalweg_registry_client::{Registry, SchemaFormat, Version, VersionName};
 
+use super::rights;
 use crate::error::HttpError;
 use crate::extract::{Form, Query};
 use crate::pages::command_line::CommandLine;
-use crate::pages::form::{self, ChangeNotice};
-use crate::pages::ui::{self, Icon, PageHead, Section, links};
+use crate::pages::form;
+use crate::pages::ui::{self, Icon, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
 
@@ -61,7 +61,10 @@ impl Fields {
     }
 
     /// Fails unless the subject would take the schema.
-    async fn checked(&self, registry: &Registry) -> Result<[NewSchema; 1], HttpError> {
+    async fn checked(
+        &self,
+        registry: &Registry,
+    ) -> Result<([NewSchema; 1], CompatibilityReport), HttpError> {
         let subject = self.subject.trim().to_owned();
         if subject.is_empty() {
             return Err(HttpError::invalid("name the subject, such as orders-value"));
@@ -75,9 +78,11 @@ impl Fields {
             text: self.schema.replace("\r\n", "\n"),
             references: references.collect::<Result<_, _>>()?,
         }];
-        let verdicts = schemas::check(registry, &schema).await?;
-        let Some(refusal) = verdicts.iter().find(|it| !it.compatible) else { return Ok(schema) };
-        let message = format!("the schema is incompatible:\n{}", refusal.messages.join("\n"));
+        let verdict = schemas::check(registry, &schema).await?.remove(0);
+        if verdict.compatible {
+            return Ok((schema, verdict));
+        }
+        let message = format!("the schema is incompatible:\n{}", verdict.messages.join("\n"));
         Err(HttpError::new(StatusCode::CONFLICT, "conflict", message))
     }
 
@@ -101,7 +106,7 @@ async fn edit(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
         viewer.registry().find(&VersionName::new(&subject, None).path()).await?
     };
     let fields = latest.map_or_else(|| Fields { subject, ..Fields::default() }, Fields::of);
-    Ok(page(&viewer, &fields, None))
+    Ok(page(&viewer, &fields, &html! {}))
 }
 
 async fn command(viewer: Viewer, Form(fields): Form<Fields>) -> Html {
@@ -109,34 +114,73 @@ async fn command(viewer: Viewer, Form(fields): Form<Fields>) -> Html {
 }
 
 async fn check(viewer: Viewer, Form(fields): Form<Fields>) -> Response {
-    let result = "The schema is compatible. Nothing was registered yet.".to_owned();
-    let checked = fields.checked(&viewer.registry()).await;
-    page(&viewer, &fields, Some(&checked.map(|_| Warned { result, warnings: Vec::new() })))
-}
-
-async fn register(viewer: Viewer, Form(fields): Form<Fields>) -> Response {
-    match add(&viewer.registry(), &fields).await {
-        Ok(href) => Redirect::to(&href).into_response(),
-        Err(error) => page(&viewer, &fields, Some(&Err(error))),
+    match verdict(&viewer.registry(), &fields).await {
+        Ok(verdict) => page(&viewer, &fields, &form::result_of("schema-form", &verdict)),
+        Err(error) => refused(&viewer, &fields, &error),
     }
 }
 
-/// Returns the address of the version.
-async fn add(registry: &Registry, fields: &Fields) -> Result<String, HttpError> {
-    let schema = fields.checked(registry).await?;
-    let mut href = String::new();
-    schemas::add(registry, &schema, |added| href = links::version(&added.subject, added.version))
-        .await?;
-    Ok(href)
+/// Calls a schema compatible only if it was compared.
+async fn verdict(registry: &Registry, fields: &Fields) -> Result<Html, HttpError> {
+    let (_, CompatibilityReport { subject, messages, basis, .. }) =
+        fields.checked(registry).await?;
+    let level = schemas::settings(registry, Some(&subject)).await?.compatibility;
+    Ok(match basis {
+        CheckBasis::Registered(version) => registered_already(&subject, version),
+        CheckBasis::NewSubject => no_effect(&html! {
+            "Nothing was compared, because there is no subject " code { (ui::name(&subject)) } " yet. "
+            "Check its spelling. The schema is valid, and Register would create that subject."
+        }),
+        CheckBasis::Versions if level == "NONE" => no_effect(&html! {
+            "Nothing was compared, because the subject has the level NONE. The schema is valid."
+        }),
+        CheckBasis::Versions => html! {
+            div #done role="status" {
+                (ui::notice(Tone::Good, &html! { "The schema is compatible. Nothing was registered yet." }))
+            }
+            (form::warnings(&messages))
+        },
+    })
 }
 
-fn page(viewer: &Viewer, fields: &Fields, report: Option<&ChangeNotice>) -> Response {
+async fn register(viewer: Viewer, Form(fields): Form<Fields>) -> Response {
+    add(&viewer, &fields).await.unwrap_or_else(|error| refused(&viewer, &fields, &error))
+}
+
+/// Leads to the new version.
+async fn add(viewer: &Viewer, fields: &Fields) -> Result<Response, HttpError> {
+    let registry = viewer.registry();
+    let (schema, _) = fields.checked(&registry).await?;
+    let mut all = Vec::new();
+    schemas::add(&registry, &schema, |added| all.push(added)).await?;
+    let added = all.remove(0);
+    if added.created {
+        return Ok(Redirect::to(&links::version(&added.subject, added.version)).into_response());
+    }
+    let notice = registered_already(&added.subject, added.version);
+    Ok(page(viewer, fields, &form::result_of("schema-form", &notice)))
+}
+
+fn registered_already(subject: &str, version: i32) -> Html {
+    no_effect(&html! {
+        "Nothing was registered, because "
+        a href=(links::version(subject, version)) { "version " (version) }
+        " has this schema already. The latest version stays the same."
+    })
+}
+
+fn no_effect(reason: &Html) -> Html {
+    html! { div #no-effect role="status" { (ui::notice(Tone::Warn, reason)) } }
+}
+
+fn refused(viewer: &Viewer, fields: &Fields, error: &HttpError) -> Response {
+    form::with_status(page(viewer, fields, &form::error(Some(error))), Some(error))
+}
+
+fn page(viewer: &Viewer, fields: &Fields, report: &Html) -> Response {
     let body = html! {
         form #schema-form .form method="post" action="/new-schema" data-command="/new-schema/command" {
-            @match report {
-                Some(Ok(_)) => (form::result_of("schema-form", &form::report(report))),
-                _ => (form::report(report)),
-            }
+            (report)
             div.fields {
                 label.field {
                     span { "Subject" }
@@ -158,7 +202,7 @@ fn page(viewer: &Viewer, fields: &Fields, report: Option<&ChangeNotice>) -> Resp
                 }
             }
             div.buttons {
-                button #schema-submit .primary disabled[!viewer.may_change] { (ui::icon(Icon::Plus)) "Register" }
+                button #schema-submit .primary disabled[!rights::may_register(viewer)] { (ui::icon(Icon::Plus)) "Register" }
                 button #schema-check formaction="/new-schema/check" { (ui::icon(Icon::Check)) "Only check" }
                 a.button.quiet href="/schemas" { "Cancel" }
             }
@@ -166,7 +210,7 @@ fn page(viewer: &Viewer, fields: &Fields, report: Option<&ChangeNotice>) -> Resp
         }
     };
     let page = PageHead::new(Section::Schemas, "Register a schema").crumb("Schemas", "/schemas");
-    form::with_status_of(viewer.page(page, &body), report)
+    viewer.page(page, &body)
 }
 
 fn formats(selected: FormatName) -> Html {

@@ -4,10 +4,12 @@
 use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
+use thalweg_client::access::Operation;
 use thalweg_operations::schemas::{
     self, CompatibilitySetting, JsonPolicy, SettingChanges, SubjectSettings, Switch, ValueEnum,
 };
 
+use super::rights;
 use crate::error::HttpError;
 use crate::extract::{Form, Path};
 use crate::pages::command_line::CommandLine;
@@ -81,9 +83,9 @@ impl Fields {
     async fn apply(&self, viewer: &Viewer, subject: Option<&str>) -> ChangeNotice {
         let changes = SettingChanges {
             level: chosen("compatibility", &self.compatibility)?,
-            json_policy: chosen("json_policy", &self.json_policy)?,
+            json_policy: chosen("policy for JSON Schema", &self.json_policy)?,
             normalize: chosen("normalize", &self.normalize)?,
-            check_defaults: chosen("check_defaults", &self.check_defaults)?,
+            check_defaults: chosen("check of defaults", &self.check_defaults)?,
             mode: None,
         };
         // The registry would take an empty name for its own settings.
@@ -127,7 +129,7 @@ impl Fields {
                 @if subject.is_none() { p { "These settings apply to each subject without its own." } }
                 (self.choices(&settings))
                 div.buttons {
-                    button #settings-submit .primary disabled[!viewer.may_change] { "Change the settings" }
+                    button #settings-submit .primary disabled[!rights::may(viewer, Operation::AlterConfigs, subject)] { "Change the settings" }
                     a #settings-back .button.quiet href=(back) { "Back" }
                 }
                 (self.command(subject).markup(viewer))

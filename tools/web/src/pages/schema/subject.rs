@@ -3,9 +3,11 @@
 use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
+use thalweg_client::access::Operation;
 use thalweg_operations::schemas::{self, Change, ShownVersion};
 use thalweg_registry_client::{Version, VersionName};
 
+use super::rights;
 use crate::error::HttpError;
 use crate::extract::{Path, Query};
 use crate::pages::command_line::CommandLine;
@@ -63,7 +65,7 @@ async fn page(
         (ui::section(&format!("Version {}", shown.version), &about, &lines))
         @if !shown.references.is_empty() { (ui::section("References", &html! {}, &references(&shown))) }
         (CommandLine::new("schema show", &name.to_string()).markup(&viewer))
-        @if viewer.may_change { (deletions(&shown)) }
+        @if rights::may(&viewer, Operation::Delete, Some(&shown.subject)) { (deletions(&shown)) }
     };
     Ok(viewer.page(head(&viewer, &shown), &body))
 }
@@ -80,8 +82,10 @@ fn head(viewer: &Viewer, shown: &ShownVersion) -> PageHead {
         }
     };
     let actions = html! {
-        @if viewer.may_change {
+        @if rights::may(viewer, Operation::AlterConfigs, Some(subject)) {
             a #schema-settings .button href=(links::schema_settings(Some(subject))) { "Settings" }
+        }
+        @if rights::may(viewer, Operation::Write, Some(subject)) {
             a #new-version .button href=(links::with_query("/new-schema", &[("subject", subject)]))
                 data-key="n" data-key-help="Register a new version" { (ui::icon(Icon::Plus)) "New version" }
         }
