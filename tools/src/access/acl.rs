@@ -8,10 +8,11 @@ use thalweg_client::access::{Acl, AclFilter, Operation, PatternFilter, WILDCARD}
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_command::table::Table;
-use thalweg_operations::access::{self, pattern, shown};
+use thalweg_operations::access::{self, Restriction, pattern, shown};
 use thalweg_operations::failure::Failure;
 
 use super::change::{noted, print_acls};
+use super::consent::ConsentArgs;
 use super::resources::Resources;
 use crate::connect::Connect;
 
@@ -63,6 +64,8 @@ pub(crate) struct AclArgs {
     #[arg(long, value_name = "IP")]
     host: Option<IpAddr>,
     #[command(flatten)]
+    consent: ConsentArgs,
+    #[command(flatten)]
     connect: Connect,
 }
 
@@ -99,6 +102,7 @@ impl AclArgs {
     async fn add(self, console: &mut Console) -> Result<(), Failure> {
         let named = self.acls()?;
         let admin = self.connect.client()?.admin();
+        self.consent.confirm(console, &admin, &self.name, Restriction::AddAcls(&named)).await?;
         let acls = noted(access::add_acls(&admin, named).await?, console);
         print_acls(console, &self.name, "added", &acls)
     }
@@ -106,7 +110,8 @@ impl AclArgs {
     async fn remove(self, console: &mut Console) -> Result<(), Failure> {
         let named = self.acls()?;
         let admin = self.connect.client()?.admin();
-        let acls = noted(access::remove_acls(&admin, &self.name, named).await?, console);
+        self.consent.confirm(console, &admin, &self.name, Restriction::RemoveAcls(&named)).await?;
+        let acls = noted(access::remove_acls(&admin, &self.name, &named).await?, console);
         print_acls(console, &self.name, "removed", &acls)
     }
 }

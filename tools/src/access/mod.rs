@@ -5,6 +5,7 @@
 mod acl;
 pub(crate) mod can;
 pub(crate) mod change;
+mod consent;
 pub(crate) mod password;
 mod quota;
 mod resources;

@@ -10,16 +10,19 @@ use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_command::table::Table;
 use thalweg_operations::access;
-use thalweg_operations::access::{NewPassword, Roles, topic_pattern};
+use thalweg_operations::access::{
+    NewPassword, Restriction, RestrictionPreview, Roles, topic_pattern,
+};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 use thalweg_units::timestamp;
 
 use super::can::CanArgs;
 use super::change::{noted, print_acls};
+use super::consent::{ConsentArgs, in_words};
 use super::password::PasswordArgs;
 use crate::complete;
-use crate::confirm::confirm;
+use crate::confirm::{agree, as_previewed};
 use crate::connect::Connect;
 
 /// The subcommands of `thalweg user`.
@@ -35,13 +38,13 @@ pub(crate) enum UserCommand {
     ///
     /// It keeps the ACLs that remaining roles need. It fails if the user lacks a named role,
     /// because a wider ACL may still give the same right.
-    Revoke(RoleArgs),
+    Revoke(RevokeArgs),
     /// Show whether a user may do something, and the ACL that decides; exit code 1 if not
     Can(CanArgs),
     /// Set a new password; without --keep-former, this closes the user's connections
     Password(NewPasswordArgs),
     /// Deny a user everything, whatever its roles; for certificates and tokens, which stay valid
-    Block(UserArgs),
+    Block(BlockArgs),
     /// Undo `block`
     Unblock(UserArgs),
     /// Remove a user with its password, rights and quotas; a block and other denials stay
@@ -69,11 +72,31 @@ pub(crate) struct AddArgs {
     subject: UserArgs,
 }
 
-/// Options of `thalweg user grant` and `revoke`.
+/// Options of `thalweg user grant`.
 #[derive(Debug, Args)]
 pub(crate) struct RoleArgs {
     #[command(flatten)]
     roles: RoleOptions,
+    #[command(flatten)]
+    subject: UserArgs,
+}
+
+/// Options of `thalweg user revoke`.
+#[derive(Debug, Args)]
+pub(crate) struct RevokeArgs {
+    #[command(flatten)]
+    consent: ConsentArgs,
+    #[command(flatten)]
+    roles: RoleOptions,
+    #[command(flatten)]
+    subject: UserArgs,
+}
+
+/// Options of `thalweg user block`.
+#[derive(Debug, Args)]
+pub(crate) struct BlockArgs {
+    #[command(flatten)]
+    consent: ConsentArgs,
     #[command(flatten)]
     subject: UserArgs,
 }
@@ -88,6 +111,8 @@ pub(crate) struct NewPasswordArgs {
     /// Set no password, but end the former one now; this closes the connections that use it
     #[arg(long, conflicts_with_all = ["keep_former", "new_password_file", "settings_dir"])]
     end_former: bool,
+    #[command(flatten)]
+    consent: ConsentArgs,
     #[command(flatten)]
     password: PasswordArgs,
     #[command(flatten)]
@@ -128,7 +153,8 @@ struct RoleOptions {
     /// Read in this consumer group, or in all with a prefix
     #[arg(long, value_name = "GROUP", help_heading = ROLES_HEADING, add = ArgValueCandidates::new(complete::groups))]
     group: Vec<String>,
-    /// Do everything with a topic: create, change, delete, write and read it
+    /// Create, change and delete a topic, and write to it; consuming it in a group also needs
+    /// --read or --group
     #[arg(long, value_name = "TOPIC", value_parser = topic_pattern, help_heading = ROLES_HEADING, add = ArgValueCandidates::new(complete::topics))]
     manage: Vec<String>,
     /// See all topics, groups, settings and metrics, but no records
@@ -156,10 +182,10 @@ impl UserCommand {
             Self::Revoke(args) => runtime.block_on(revoke(args, console)),
             Self::Can(args) => runtime.block_on(args.run(console)),
             Self::Password(args) if args.end_former => {
-                runtime.block_on(end_former_password(&args.subject, console))
+                runtime.block_on(end_former_password(&args, console))
             }
             Self::Password(args) => runtime.block_on(set_password(args, console)),
-            Self::Block(subject) => runtime.block_on(block(subject, console)),
+            Self::Block(args) => runtime.block_on(block(args, console)),
             Self::Unblock(subject) => runtime.block_on(unblock(subject, console)),
             Self::Remove(args) => runtime.block_on(remove(args, console)),
         }
@@ -195,10 +221,12 @@ async fn grant(args: RoleArgs, console: &mut Console) -> Result<(), Failure> {
     print_acls(console, name, "added", &acls)
 }
 
-async fn revoke(args: RoleArgs, console: &mut Console) -> Result<(), Failure> {
+async fn revoke(args: RevokeArgs, console: &mut Console) -> Result<(), Failure> {
     let admin = args.subject.admin()?;
     let name = &args.subject.name;
-    let acls = noted(access::revoke(&admin, name, &args.roles.named()).await?, console);
+    let roles = args.roles.named();
+    args.consent.confirm(console, &admin, name, Restriction::Revoke(&roles)).await?;
+    let acls = noted(access::revoke(&admin, name, &roles).await?, console);
     print_acls(console, name, "removed", &acls)
 }
 
@@ -207,6 +235,9 @@ async fn set_password(args: NewPasswordArgs, console: &mut Console) -> Result<()
     let password = args.password.new_password()?;
     let admin = args.subject.admin()?;
     let connection = args.subject.connect.in_use()?;
+    if args.keep_former.is_none() {
+        args.consent.confirm(console, &admin, name, Restriction::ReplacePassword).await?;
+    }
     let changed = access::set_password(&admin, name, &password, args.keep_former).await?;
     let NewPassword { acls, former_until } = noted(changed, console);
     if !console.is_json() {
@@ -222,9 +253,11 @@ async fn set_password(args: NewPasswordArgs, console: &mut Console) -> Result<()
     args.password.hand_over(console, &connection, (name, &password), &acls, former_until)
 }
 
-async fn end_former_password(subject: &UserArgs, console: &mut Console) -> Result<(), Failure> {
-    let user = &subject.name;
-    let ended = noted(access::end_former_password(&subject.admin()?, user).await?, console);
+async fn end_former_password(args: &NewPasswordArgs, console: &mut Console) -> Result<(), Failure> {
+    let admin = args.subject.admin()?;
+    let user = &args.subject.name;
+    args.consent.confirm(console, &admin, user, Restriction::EndFormerPassword).await?;
+    let ended = noted(access::end_former_password(&admin, user).await?, console);
     if console.is_json() {
         return console.json(&EndedPassword { user, ended });
     }
@@ -235,9 +268,12 @@ async fn end_former_password(subject: &UserArgs, console: &mut Console) -> Resul
     })?)
 }
 
-async fn block(subject: UserArgs, console: &mut Console) -> Result<(), Failure> {
-    let acls = noted(access::block(&subject.admin()?, &subject.name).await?, console);
-    print_acls(console, &subject.name, "added", &acls)
+async fn block(args: BlockArgs, console: &mut Console) -> Result<(), Failure> {
+    let admin = args.subject.admin()?;
+    let name = &args.subject.name;
+    args.consent.confirm(console, &admin, name, Restriction::Block).await?;
+    let acls = noted(access::block(&admin, name).await?, console);
+    print_acls(console, name, "added", &acls)
 }
 
 async fn unblock(subject: UserArgs, console: &mut Console) -> Result<(), Failure> {
@@ -249,12 +285,9 @@ async fn remove(args: RemoveArgs, console: &mut Console) -> Result<(), Failure> 
     let admin = args.subject.admin()?;
     let name = &args.subject.name;
     if !args.yes {
-        confirm(
-            console,
-            &format!("user {name} with its password, rights and quotas"),
-            "user",
-            name,
-        )?;
+        let preview = || Restriction::RemoveUser.preview(&admin, name);
+        let ask = |preview: &RestrictionPreview| agree(console, &in_words(preview), "user", name);
+        as_previewed(console, preview().await?, preview, ask).await?;
     }
     let acls = noted(access::remove_user(&admin, name).await?, console);
     if !console.is_json() {

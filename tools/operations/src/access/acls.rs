@@ -1,11 +1,13 @@
 //! Single ACLs: their form in JSON, their patterns as users type them, and their changes.
 
+use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::Admin;
 use thalweg_client::access::{Acl, AclFilter, Pattern, PatternKind, ResourceKind, WILDCARD};
 
 use super::alter::{additions, alter, removals};
+use super::no_effect::{acl_warnings, refuse_denials_of_admin};
 use crate::{Failure, FailureKind, Warned};
 
 /// A rule that allows or denies an operation.
@@ -78,21 +80,34 @@ pub fn canonical(acl: &Acl) -> Acl {
     Acl { host, ..acl.clone() }
 }
 
-pub async fn add_acls(admin: &Admin, acls: Vec<Acl>) -> Result<Warned<Vec<Acl>>, Failure> {
-    alter(admin, additions(&acls), acls).await
+/// Adds ACLs of one user.
+pub fn add_acls(admin: &Admin, acls: Vec<Acl>) -> BoxFuture<'_, Result<Warned<Vec<Acl>>, Failure>> {
+    Box::pin(async move {
+        refuse_denials_of_admin(&acls)?;
+        // The change may take the right to ask.
+        let warnings = acl_warnings(admin, &acls).await;
+        let mut added = alter(admin, additions(&acls), acls).await?;
+        added.warnings.extend(warnings);
+        Ok(added)
+    })
 }
 
-/// Returns the ACLs as they were stored. Removes none if one is missing, because a wider ACL may
-/// give the same right.
+/// Returns the ACLs as they were stored.
 pub async fn remove_acls(
     admin: &Admin,
     user: &str,
-    named: Vec<Acl>,
+    named: &[Acl],
 ) -> Result<Warned<Vec<Acl>>, Failure> {
-    let has = admin.list_acls(AclFilter::of_user(user)).await?;
+    let acls = stored_acls(named, &admin.list_acls(AclFilter::of_user(user)).await?)?;
+    alter(admin, removals(&acls), acls).await
+}
+
+/// The `named` ACLs as the user `has` them. Fails if one is missing, because a wider ACL may give
+/// the same right.
+pub(super) fn stored_acls(named: &[Acl], has: &[Acl]) -> Result<Vec<Acl>, Failure> {
     let mut acls = Vec::new();
     for acl in named {
-        let is_same = |other: &&Acl| canonical(other) == canonical(&acl);
+        let is_same = |other: &&Acl| canonical(other) == canonical(acl);
         let stored: Vec<Acl> = has.iter().filter(is_same).cloned().collect();
         if stored.is_empty() {
             return Err(Failure::new(
@@ -103,7 +118,7 @@ pub async fn remove_acls(
         }
         acls.extend(stored);
     }
-    alter(admin, removals(&acls), acls).await
+    Ok(acls)
 }
 
 #[cfg(test)]

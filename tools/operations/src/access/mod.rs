@@ -5,7 +5,9 @@
 mod acls;
 mod alter;
 mod names;
+mod no_effect;
 mod quotas;
+mod restriction;
 mod roles;
 mod user_changes;
 mod users;
@@ -17,6 +19,7 @@ pub use quotas::{
     Limit, ShownQuota, byte_rate, checked_quotas, group_quota_warning, quota_entity,
     quota_in_words, remove_quotas, set_quotas,
 };
+pub use restriction::{Restriction, RestrictionPreview};
 pub use roles::{Roles, is_own_prefix};
 pub use thalweg_sasl::generate_password;
 pub use user_changes::{

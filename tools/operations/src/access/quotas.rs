@@ -4,11 +4,12 @@ use clap::ValueEnum;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::access::{
-    Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, TOKEN_GROUP_PREFIX, WILDCARD,
+    ADMIN, Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, TOKEN_GROUP_PREFIX, WILDCARD,
 };
 use thalweg_client::{AccessChange, Admin};
 
 use super::alter::alter;
+use super::no_effect::unknown_user_warning;
 use crate::{Failure, FailureKind, Warned, values};
 
 /// A kind of quota, as commands and forms name it.
@@ -101,8 +102,27 @@ pub fn checked_quotas(
     if quotas.is_empty() {
         return Err("name at least one limit".to_owned());
     }
-    quotas.iter().try_for_each(Quota::check).map_err(|error| error.to_string())?;
+    quotas.iter().try_for_each(check_quota)?;
     Ok(quotas)
+}
+
+/// Names a limit as commands and forms do. The protocol's own check names its key.
+fn check_quota(quota: &Quota) -> Result<(), String> {
+    if quota.entity.user.is_none() && quota.entity.client_id.is_none() {
+        return Err("name a user, a client id or both".to_owned());
+    }
+    quota.entity.check().map_err(|error| error.to_string())?;
+    if quota.check().is_ok() {
+        return Ok(());
+    }
+    let limit = Limit::of(quota.key).name().replace('-', " ");
+    Err(if quota.key == QuotaKey::ConnectionsMax && quota.entity.client_id.is_some() {
+        "the limit of connections applies to users, not to client ids".to_owned()
+    } else if quota.value.get() > 0.0 {
+        format!("the limit for {limit} is too large; remove it for no limit")
+    } else {
+        format!("the limit for {limit} must be above 0; remove it for no limit")
+    })
 }
 
 /// A warning if the entity names a group of tokens, on which a quota has no effect.
@@ -118,9 +138,21 @@ pub async fn set_quotas(
     limits: &[(QuotaKey, Option<QuotaValue>)],
 ) -> Result<Warned<Vec<Quota>>, Failure> {
     let quotas = checked_quotas(entity, limits).map_err(Failure::usage)?;
+    let user = match &entity.user {
+        Some(QuotaName::Named(user)) => Some(user.as_str()),
+        _ => None,
+    };
+    if user == Some(ADMIN) {
+        return Err(Failure::usage(
+            "nothing was changed: no quota applies to the built-in user admin; give the application a user of its own",
+        ));
+    }
     let mut set =
         alter(admin, quotas.iter().cloned().map(AccessChange::SetQuota).collect(), quotas).await?;
     set.warnings.extend(group_quota_warning(entity).map(str::to_owned));
+    if let Some(user) = user {
+        set.warnings.extend(unknown_user_warning(admin, user).await);
+    }
     Ok(set)
 }
 

@@ -11,10 +11,11 @@ use thalweg_client::{AccessChange, Admin, ErrorCode, TimestampMs};
 
 use super::alter::{additions, alter, removals, unconfirmed};
 use super::names::token_group;
+use super::no_effect::{is_super_user, unenforced_warning, unknown_user_warning};
 use super::roles::{Roles, blocking, is_blocked, is_own_prefix};
 use crate::remedy::NO_ROLE;
 use crate::values::shell_word;
-use crate::{Failure, FailureKind, Warned};
+use crate::{Failure, FailureKind, Warned, Wording};
 
 type Changed = Result<Warned<Vec<Acl>>, Failure>;
 
@@ -129,19 +130,23 @@ pub fn grant<'a>(admin: &'a Admin, user: &'a str, roles: &'a Roles) -> BoxFuture
 
 pub fn revoke<'a>(admin: &'a Admin, user: &'a str, roles: &'a Roles) -> BoxFuture<'a, Changed> {
     Box::pin(async move {
-        named_acls(user, roles)?;
-        let has = admin.list_acls(AclFilter::of_user(user)).await?;
-        let acls = roles.revoked(user, &has).map_err(|missing| {
-            Failure::new(
-                FailureKind::NotFound,
-                format!("there is no ACL to {missing}, so nothing was changed"),
-            )
-            .with_hint(
-                "`thalweg user list` shows the roles; `thalweg acl add --deny` makes an \
-                 exception from a wider one",
-            )
-        })?;
+        let acls = revoked_acls(user, roles, &admin.list_acls(AclFilter::of_user(user)).await?)?;
         alter(admin, removals(&acls), acls).await
+    })
+}
+
+/// The ACLs that go with the `roles`, of those that the user `has`.
+pub(super) fn revoked_acls(user: &str, roles: &Roles, has: &[Acl]) -> Result<Vec<Acl>, Failure> {
+    named_acls(user, roles)?;
+    roles.revoked(user, has).map_err(|missing| {
+        Failure::new(
+            FailureKind::NotFound,
+            format!("there is no ACL to {missing}, so nothing was changed"),
+        )
+        .with_hint(Wording::differing(
+            "`thalweg user list` shows the roles; `thalweg acl add --deny` makes an exception from a wider one",
+            "name a role as the user has it; an ACL that denies makes an exception from a wider role",
+        ))
     })
 }
 
@@ -190,23 +195,27 @@ pub fn end_former_password<'a>(
 /// Denies the user everything, whatever its roles are.
 pub fn block<'a>(admin: &'a Admin, user: &'a str) -> BoxFuture<'a, Changed> {
     Box::pin(async move {
-        check_changeable(user)?;
+        check_blockable(admin, user).await?;
+        // The change may take the right to ask.
+        let warnings = [unknown_user_warning(admin, user).await, unenforced_warning(admin).await];
         let acls = blocking(user);
-        if let Some(Acl { operation, pattern, .. }) = acls.first()
-            && admin
-                .explain_access(user, *operation, pattern.resource, &pattern.name, None)
-                .await?
-                .super_user
-        {
-            return Err(Failure::new(
-                FailureKind::Conflict,
-                format!(
-                    "no ACL can block user {user}: remove it from the brokers' `access.super_users` first"
-                ),
-            ));
-        }
-        alter(admin, additions(&acls), acls).await
+        let mut blocked = alter(admin, additions(&acls), acls).await?;
+        blocked.warnings.extend(warnings.into_iter().flatten());
+        Ok(blocked)
     })
+}
+
+pub(super) async fn check_blockable(admin: &Admin, user: &str) -> Result<(), Failure> {
+    check_changeable(user)?;
+    if is_super_user(admin, user).await? {
+        return Err(Failure::new(
+            FailureKind::Conflict,
+            format!(
+                "no ACL can block user {user}: remove it from the brokers' `access.super_users` first"
+            ),
+        ));
+    }
+    Ok(())
 }
 
 pub fn unblock<'a>(admin: &'a Admin, user: &'a str) -> BoxFuture<'a, Changed> {

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use thalweg_client::access::{
     Acl, Operation, Pattern, PatternKind, Permission, ResourceKind, WILDCARD,
 };
-use thalweg_operations::access::{self, ShownAcl};
+use thalweg_operations::access::{self, Restriction, ShownAcl};
 
 use super::frame;
 use crate::error::HttpError;
@@ -74,13 +74,44 @@ async fn command(viewer: Viewer, Form(typed): Form<TypedAcl>) -> Html {
 }
 
 async fn add(viewer: Viewer, Form(typed): Form<TypedAcl>) -> Result<Response, HttpError> {
-    let report = typed.add(&viewer).await;
-    page(&viewer, &typed, Some(&report), None).await
+    match add_if_confirmed(&viewer, &typed).await {
+        Err(error) => reported(&viewer, &typed, Err(error)).await,
+        page => page,
+    }
+}
+
+async fn add_if_confirmed(viewer: &Viewer, typed: &TypedAcl) -> Result<Response, HttpError> {
+    let acls = [typed.acl()?];
+    if let Some(page) = frame::question(viewer, &acls[0].user, Restriction::AddAcls(&acls)).await? {
+        return Ok(page);
+    }
+    let added = access::add_acls(&viewer.client.admin(), acls.into()).await?;
+    reported(viewer, typed, Ok(frame::acl_report("Added", added))).await
 }
 
 async fn remove(viewer: Viewer, Form(stored): Form<StoredAcl>) -> Result<Response, HttpError> {
-    let report = stored.remove(&viewer).await;
-    page(&viewer, &TypedAcl::default(), Some(&report), None).await
+    match remove_if_confirmed(&viewer, stored).await {
+        Err(error) => reported(&viewer, &TypedAcl::default(), Err(error)).await,
+        page => page,
+    }
+}
+
+async fn remove_if_confirmed(viewer: &Viewer, stored: StoredAcl) -> Result<Response, HttpError> {
+    let acls = [stored.into_acl()?];
+    let user = &acls[0].user;
+    if let Some(page) = frame::question(viewer, user, Restriction::RemoveAcls(&acls)).await? {
+        return Ok(page);
+    }
+    let removed = access::remove_acls(&viewer.client.admin(), user, &acls).await?;
+    reported(viewer, &TypedAcl::default(), Ok(frame::acl_report("Removed", removed))).await
+}
+
+async fn reported(
+    viewer: &Viewer,
+    typed: &TypedAcl,
+    report: ChangeNotice,
+) -> Result<Response, HttpError> {
+    frame::with_report(viewer, page(viewer, typed, Some(&report), None).await, &report)
 }
 
 async fn page(
@@ -93,10 +124,10 @@ async fn page(
         let acls: Vec<_> = users.iter().flat_map(|user| &user.acls).collect();
         html! {
             div.stack { (form::report(report)) (table(viewer, &acls, "/acls", page)) }
-            @if viewer.may_change { (ui::section("Add an ACL", &html! { "A denial wins" }, &typed.form(viewer))) }
+            @if frame::may_change_users(viewer) { (ui::section("Add an ACL", &html! { "A denial wins" }, &typed.form(viewer))) }
         }
     });
-    Ok(form::with_status_of(frame::tab(viewer, "/acls", body)?, report))
+    frame::tab(viewer, "/acls", body)
 }
 
 /// Parses the value of a list of choices.
@@ -117,26 +148,28 @@ fn select<'a>(label: &str, chosen: &str, choices: impl IntoIterator<Item = &'a s
 }
 
 impl TypedAcl {
-    async fn add(&self, viewer: &Viewer) -> ChangeNotice {
+    fn acl(&self) -> Result<Acl, HttpError> {
         let name = self.name.trim();
         let pattern = match choice("resource", &self.resource, ResourceKind::from_name)? {
             ResourceKind::Cluster => Pattern::cluster(),
             topic @ ResourceKind::Topic => {
                 access::pattern(topic, &form::required("name", name, access::topic_pattern)?)
             }
+            _ if name.is_empty() => {
+                return Err(HttpError::invalid("fill in the name, or * for all"));
+            }
             resource => access::pattern(resource, name),
         };
         let host = form::optional("host", &self.host, |text| {
-            text.parse::<IpAddr>().map_err(|error| error.to_string())
+            text.parse::<IpAddr>().map_err(|_| "expected one IP address, such as 10.0.0.7")
         })?;
-        let acl = Acl {
+        Ok(Acl {
             user: form::required("user", self.user.trim(), access::user_name)?,
             host: host.map_or_else(|| WILDCARD.to_owned(), |host| host.to_string()),
             pattern,
             operation: form::required("operation", &self.operation, access::operation)?,
             permission: choice("permission", &self.permission, Permission::from_name)?,
-        };
-        Ok(frame::acl_report("Added", access::add_acls(&viewer.client.admin(), vec![acl]).await?))
+        })
     }
 
     fn command(&self) -> CommandLine<'_> {
@@ -190,21 +223,19 @@ fn filled<'a>(text: &'a str, placeholder: &'a str) -> &'a str {
 }
 
 impl StoredAcl {
-    async fn remove(self, viewer: &Viewer) -> ChangeNotice {
+    fn into_acl(self) -> Result<Acl, HttpError> {
         let pattern = Pattern {
             resource: choice("resource", &self.resource, ResourceKind::from_name)?,
             kind: choice("pattern", &self.pattern, PatternKind::from_name)?,
             name: self.name,
         };
-        let acl = Acl {
-            user: self.user.clone(),
+        Ok(Acl {
+            user: self.user,
             host: self.host,
             pattern,
             operation: choice("operation", &self.operation, Operation::from_name)?,
             permission: choice("permission", &self.permission, Permission::from_name)?,
-        };
-        let removed = access::remove_acls(&viewer.client.admin(), &self.user, vec![acl]).await?;
-        Ok(frame::acl_report("Removed", removed))
+        })
     }
 }
 
@@ -223,13 +254,13 @@ pub(super) fn table(viewer: &Viewer, acls: &[&ShownAcl], path: &str, page: Optio
             tbody { @for acl in paging.slice(acls) {
                 @let is_denial = acl.permission == Permission::Deny.name();
                 tr {
-                    td.mono { a href=(links::user(&acl.user)) { (ui::name(&acl.user)) } }
+                    td.mono.wraps { a href=(links::user(&acl.user)) { (ui::name(&acl.user)) } }
                     td { (ui::badge(if is_denial { Tone::Warn } else { Tone::Plain }, acl.permission)) }
                     td { (acl.operation) }
                     td { (acl.resource) }
                     td.mono.grow { (ui::name(&acl.typed_name())) }
                     td.mono.wide[acl.host == WILDCARD] { (ui::name(&acl.host)) }
-                    td { @if viewer.may_change { (removal(acl)) } }
+                    td { @if frame::may_change_users(viewer) { (removal(acl)) } }
                 }
             } }
         } }

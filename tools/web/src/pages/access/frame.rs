@@ -3,13 +3,16 @@
 use axum::response::Response;
 use maud::{Html, html};
 use thalweg_client::ErrorCode;
-use thalweg_client::access::Acl;
+use thalweg_client::access::{Acl, Operation};
+use thalweg_operations::access::{Restriction, RestrictionPreview};
 use thalweg_operations::{Failure, FailureKind, Warned};
 
 use crate::error::HttpError;
-use crate::pages::form;
+use crate::pages::form::{self, ChangeNotice};
+use crate::pages::question::Question;
 use crate::pages::ui::{self, Icon, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::rights::AclResource;
 
 const TABS: [(&str, &str); 3] = [("Users", "/users"), ("ACLs", "/acls"), ("Quotas", "/quotas")];
 
@@ -30,7 +33,7 @@ pub(super) fn tab(
         body => body?,
     };
     let actions = html! {
-        @if viewer.may_change {
+        @if may_change_users(viewer) {
             a #new-user .button.primary href="/new-user" data-key="n" data-key-help="Add a user" {
                 (ui::icon(Icon::Plus)) "New user"
             }
@@ -42,6 +45,71 @@ pub(super) fn tab(
 
 pub(super) fn head(title: &str) -> PageHead {
     PageHead::new(Section::Users, title).crumb("Users", "/users")
+}
+
+/// Whether to offer the forms for users and ACLs.
+pub(super) fn may_change_users(viewer: &Viewer) -> bool {
+    viewer.may(Operation::Alter, AclResource::Access)
+}
+
+/// The question before a step that restricts a user, or `None` if the step may be taken now.
+pub(super) async fn question(
+    viewer: &Viewer,
+    user: &str,
+    restriction: Restriction<'_>,
+) -> Result<Option<Response>, HttpError> {
+    let preview = restriction.preview(&viewer.client.admin(), user).await?;
+    if preview.effects.is_empty() {
+        return Ok(None);
+    }
+    let href = links::user(user);
+    let (button, back) = match restriction {
+        Restriction::Block => ("Block the user", href.as_str()),
+        Restriction::ReplacePassword => ("Set a new password", href.as_str()),
+        Restriction::EndFormerPassword => ("End the former password", href.as_str()),
+        Restriction::RemoveUser => ("Delete the user", href.as_str()),
+        Restriction::Revoke(_) => ("Revoke the roles", href.as_str()),
+        Restriction::RemoveAcls(_) => ("Remove the ACL", "/acls"),
+        Restriction::AddAcls(_) => ("Add the denial", "/acls"),
+    };
+    let head = head(button).crumb(user, &href);
+    let question = Question { head, effect: effect(&preview), button, back };
+    Ok(question.unless_confirmed(viewer, &preview))
+}
+
+pub(super) fn effect(preview: &RestrictionPreview) -> Html {
+    html! {
+        div #losses { (ui::notice(Tone::Warn, &ui::prose(&preview.effects.join("\n")))) }
+        @if let Some(sentence) = preview.own_login {
+            div #own-login { (ui::notice(Tone::Bad, &html! { (sentence) })) }
+        }
+    }
+}
+
+/// The `page` with the status of its report. A change may take the viewer's own right to that page,
+/// and is still reported.
+pub(super) fn with_report(
+    viewer: &Viewer,
+    page: Result<Response, HttpError>,
+    report: &ChangeNotice,
+) -> Result<Response, HttpError> {
+    match page {
+        Err(error) if report.is_ok() => {
+            let reason = html! { p.dim { "The rest of this page cannot be shown: " (ui::prose(&error.message)) } };
+            Ok(report_page(viewer, "Users", report, &reason))
+        }
+        page => Ok(form::with_status_of(page?, Some(report))),
+    }
+}
+
+/// A page with only a report and a last line.
+pub(super) fn report_page(
+    viewer: &Viewer,
+    title: &str,
+    report: &ChangeNotice,
+    last_line: &Html,
+) -> Response {
+    viewer.page(head(title), &html! { div.stack { (form::report(Some(report))) (last_line) } })
 }
 
 /// Lists the ACLs that were `Added` or `Removed`.
@@ -62,7 +130,10 @@ pub(super) fn password_page(
     let body = html! {
         div.form {
             div #done role="status" {
-                (ui::notice(Tone::Good, &html! { "This is the password of the user. It is shown only once." }))
+                (ui::notice(Tone::Good, &html! {
+                    "This is the password of the user. Copy it now: only this browser can open this page again, "
+                    "until you log out, and for at most 12 hours."
+                }))
             }
             (form::warnings(warnings))
             div.buttons {

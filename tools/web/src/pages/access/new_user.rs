@@ -56,7 +56,7 @@ fn page(viewer: &Viewer, new: &RoleForm, error: Option<&HttpError>) -> Response 
             }
             (new.fields())
             div.buttons {
-                button #user-submit .primary disabled[!viewer.may_change] { (ui::icon(Icon::Plus)) "Add the user" }
+                button #user-submit .primary disabled[!frame::may_change_users(viewer)] { (ui::icon(Icon::Plus)) "Add the user" }
                 a.button.quiet href="/users" { "Cancel" }
             }
             (command(new).markup(viewer))

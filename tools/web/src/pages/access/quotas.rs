@@ -3,7 +3,7 @@
 use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
-use thalweg_client::access::{Quota, QuotaKey, QuotaValue};
+use thalweg_client::access::{Operation, Quota, QuotaKey, QuotaName, QuotaValue};
 use thalweg_operations::access::{self, Limit, ShownQuota};
 use thalweg_operations::topics::Quantity;
 use thalweg_operations::{Failure, Warned, values};
@@ -15,6 +15,7 @@ use crate::pages::command_line::CommandLine;
 use crate::pages::form::{self, ChangeNotice};
 use crate::pages::ui::{self, Paging};
 use crate::pages::viewer::Viewer;
+use crate::rights::AclResource;
 use crate::route::Route;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -59,14 +60,15 @@ async fn command(viewer: Viewer, Form(limits): Form<Limits>) -> Html {
 
 async fn set(viewer: Viewer, Form(limits): Form<Limits>) -> Result<Response, HttpError> {
     let report = limits.set(&viewer).await;
-    page(&viewer, &limits, Some(&report), None).await
+    frame::with_report(&viewer, page(&viewer, &limits, Some(&report), None).await, &report)
 }
 
 async fn remove(viewer: Viewer, Form(removal): Form<Removal>) -> Result<Response, HttpError> {
     let entity = access::quota_entity(given(&removal.user), given(&removal.client_id));
     let removed = access::remove_quotas(&viewer.client.admin(), &entity, &[removal.limit]).await;
     let report = removed.map(|it| quota_report("Removed", it)).map_err(HttpError::from);
-    page(&viewer, &Limits::default(), Some(&report), None).await
+    let page = page(&viewer, &Limits::default(), Some(&report), None).await;
+    frame::with_report(&viewer, page, &report)
 }
 
 async fn page(
@@ -78,12 +80,30 @@ async fn page(
     let body = viewer.client.admin().list_quotas().await.map_err(Failure::from).map(|quotas| {
         html! {
             div.stack { (form::report(report)) (table(viewer, &quotas, page)) }
-            @if viewer.may_change {
+            @if may_change_quotas(viewer) {
                 (ui::section("Set limits", &html! { "Each broker applies them separately" }, &limits.form(viewer)))
             }
         }
     });
-    Ok(form::with_status_of(frame::tab(viewer, "/quotas", body)?, report))
+    frame::tab(viewer, "/quotas", body)
+}
+
+fn may_change_quotas(viewer: &Viewer) -> bool {
+    viewer.may(Operation::AlterConfigs, AclResource::Access)
+}
+
+/// The part of a user's page with its own quotas, and those that do not name another user.
+pub(super) async fn of_user(viewer: &Viewer, user: &str) -> Html {
+    let body = match viewer.client.admin().list_quotas().await {
+        Ok(mut quotas) => {
+            quotas.retain(
+                |quota| !matches!(&quota.entity.user, Some(QuotaName::Named(name)) if name != user),
+            );
+            table(viewer, &quotas, None)
+        }
+        Err(error) => html! { p #quotas .dim { (ui::prose(&HttpError::from(error).message)) } },
+    };
+    ui::section("Quotas", &html! { "The most specific quota counts" }, &body)
 }
 
 fn given(name: &str) -> Option<String> {
@@ -176,10 +196,10 @@ fn table(viewer: &Viewer, quotas: &[Quota], page: Option<usize>) -> Html {
                 @let (user, client_id) = (shown.user.unwrap_or_default(), shown.client_id.unwrap_or_default());
                 @let fields = [("user", user), ("client_id", client_id), ("limit", Limit::of(quota.key).name())];
                 tr {
-                    td.mono { (ui::name(user)) }
-                    td.mono { (ui::name(client_id)) }
+                    td.mono.wraps { (ui::name(user)) }
+                    td.mono.wraps { (ui::name(client_id)) }
                     td { (access::quota_in_words(quota)) }
-                    td { @if viewer.may_change { (frame::removal("/quotas/remove", &fields)) } }
+                    td { @if may_change_quotas(viewer) { (frame::removal("/quotas/remove", &fields)) } }
                 }
             } }
         } }

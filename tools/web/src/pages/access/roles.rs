@@ -69,7 +69,7 @@ impl RoleForm {
                 (list("read", "Read the topics", &self.read, "* stands for all topics"))
             }
             div.fields {
-                (list("manage", "Manage the topics", &self.manage, "Create, change, delete, write and read them"))
+                (list("manage", "Manage the topics", &self.manage, "Create, change, delete and write to them. Consumers also need Read"))
                 (list("group", "Read in the groups", &self.group, "By default the groups NAME and NAME.*"))
             }
             label.check {

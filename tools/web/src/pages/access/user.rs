@@ -1,17 +1,18 @@
 //! The page `/users/U`: the ACLs of a user, and the forms that change its roles and its login.
 
-use axum::response::{Redirect, Response};
+use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
-use thalweg_operations::access::{self, ListedUser};
+use thalweg_operations::access::{self, ListedUser, Restriction};
 use thalweg_operations::values;
 
 use super::roles::RoleForm;
-use super::{acls, frame};
+use super::{acls, frame, quotas};
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
 use crate::pages::command_line::CommandLine;
 use crate::pages::form::{self, ChangeNotice, DeletionConfirmation};
+use crate::pages::question;
 use crate::pages::ui::{self, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::route::Route;
@@ -41,6 +42,10 @@ async fn show(
     Path(name): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
+    if viewer.is_refresh {
+        // Only the sidebar is live.
+        return Ok(viewer.page(frame::head(&name), &html! {}));
+    }
     page(&viewer, &name, &RoleForm::default(), None, query.page).await
 }
 
@@ -57,19 +62,27 @@ async fn change_roles(
     Path(name): Path<String>,
     Form(typed): Form<RoleForm>,
 ) -> Result<Response, HttpError> {
-    let report = grant_or_revoke(&viewer, &name, &typed).await;
-    let typed = if report.is_ok() { RoleForm::default() } else { typed };
-    page(&viewer, &name, &typed, Some(&report), None).await
+    match grant_or_revoke(&viewer, &name, &typed).await {
+        Err(error) => reported(&viewer, &name, &typed, Err(error)).await,
+        page => page,
+    }
 }
 
-async fn grant_or_revoke(viewer: &Viewer, name: &str, typed: &RoleForm) -> ChangeNotice {
+async fn grant_or_revoke(
+    viewer: &Viewer,
+    name: &str,
+    typed: &RoleForm,
+) -> Result<Response, HttpError> {
     let admin = viewer.client.admin();
     let roles = typed.roles()?;
-    Ok(if typed.revoke {
-        frame::acl_report("Removed", access::revoke(&admin, name, &roles).await?)
-    } else {
+    let done = if !typed.revoke {
         frame::acl_report("Added", access::grant(&admin, name, &roles).await?)
-    })
+    } else if let Some(page) = frame::question(viewer, name, Restriction::Revoke(&roles)).await? {
+        return Ok(page);
+    } else {
+        frame::acl_report("Removed", access::revoke(&admin, name, &roles).await?)
+    };
+    reported(viewer, name, &RoleForm::default(), Ok(done)).await
 }
 
 #[derive(Debug, Deserialize)]
@@ -85,6 +98,11 @@ async fn set_password(
     Form(typed): Form<PasswordForm>,
 ) -> Result<Response, HttpError> {
     let kept = form::optional("keep_former", &typed.keep_former, values::duration_with_unit)?;
+    if kept.is_none()
+        && let Some(page) = frame::question(&viewer, &name, Restriction::ReplacePassword).await?
+    {
+        return Ok(page);
+    }
     let password = access::generate_password();
     let changed = access::set_password(&viewer.client.admin(), &name, &password, kept).await?;
     Ok(frame::password_page(&viewer, &name, &password, &changed.warnings))
@@ -94,31 +112,58 @@ async fn end_former_password(
     viewer: Viewer,
     Path(name): Path<String>,
 ) -> Result<Response, HttpError> {
+    if let Some(page) = frame::question(&viewer, &name, Restriction::EndFormerPassword).await? {
+        return Ok(page);
+    }
     let ended = access::end_former_password(&viewer.client.admin(), &name).await?;
-    let report = Ok(form::reported(ended, |_| "The former password no longer works.".to_owned()));
-    page(&viewer, &name, &RoleForm::default(), Some(&report), None).await
+    let done = form::reported(ended, |_| "The former password no longer works.".to_owned());
+    reported(&viewer, &name, &RoleForm::default(), Ok(done)).await
 }
 
 async fn block(viewer: Viewer, Path(name): Path<String>) -> Result<Response, HttpError> {
+    if let Some(page) = frame::question(&viewer, &name, Restriction::Block).await? {
+        return Ok(page);
+    }
     let blocked = access::block(&viewer.client.admin(), &name).await?;
-    let report = Ok(form::reported(blocked, |_| "The user is blocked.".to_owned()));
-    page(&viewer, &name, &RoleForm::default(), Some(&report), None).await
+    let done = form::reported(blocked, |_| format!("User {name} is blocked."));
+    reported(&viewer, &name, &RoleForm::default(), Ok(done)).await
 }
 
 async fn unblock(viewer: Viewer, Path(name): Path<String>) -> Result<Response, HttpError> {
     let unblocked = access::unblock(&viewer.client.admin(), &name).await?;
-    let report = Ok(form::reported(unblocked, |_| "The user is no longer blocked.".to_owned()));
-    page(&viewer, &name, &RoleForm::default(), Some(&report), None).await
+    let done = form::reported(unblocked, |_| format!("User {name} is no longer blocked."));
+    reported(&viewer, &name, &RoleForm::default(), Ok(done)).await
 }
 
 async fn delete(
     viewer: Viewer,
     Path(name): Path<String>,
     Form(confirmation): Form<DeletionConfirmation>,
-) -> Result<Redirect, HttpError> {
+) -> Result<Response, HttpError> {
     confirmation.check("user", &name)?;
-    access::remove_user(&viewer.client.admin(), &name).await?;
-    Ok(Redirect::to("/users"))
+    if let Some(page) = frame::question(&viewer, &name, Restriction::RemoveUser).await? {
+        return Ok(page);
+    }
+    let removed = access::remove_user(&viewer.client.admin(), &name).await?;
+    let done = form::reported(removed, |_| {
+        format!("The password, the rights and the quotas of user {name} are deleted.")
+    });
+    let last_line = html! {
+        p {
+            a #show-users href="/users" { "Show all users" }
+            span.dim { " A name stays in that list while it has denials." }
+        }
+    };
+    Ok(frame::report_page(&viewer, &name, &Ok(done), &last_line))
+}
+
+async fn reported(
+    viewer: &Viewer,
+    name: &str,
+    typed: &RoleForm,
+    report: ChangeNotice,
+) -> Result<Response, HttpError> {
+    frame::with_report(viewer, page(viewer, name, typed, Some(&report), None).await, &report)
 }
 
 fn command<'a>(typed: &RoleForm, name: &'a str) -> CommandLine<'a> {
@@ -138,6 +183,16 @@ async fn page(
     let user = user.as_ref();
     let own: Vec<_> = user.iter().flat_map(|user| &user.acls).collect();
     let refusal = access::check_changeable(name).err().map(HttpError::from);
+    let may_change = frame::may_change_users(viewer) && refusal.is_none();
+    let quotas = if refusal.is_none() {
+        quotas::of_user(viewer, name).await
+    } else {
+        html! {}
+    };
+    let login_forms = match user {
+        Some(user) if may_change => login_forms(viewer, user).await?,
+        _ => html! {},
+    };
     let body = html! {
         div.stack {
             (form::report(report))
@@ -148,14 +203,15 @@ async fn page(
             }
         }
         (ui::section("ACLs", &html! {}, &acls::table(viewer, &own, &href, acl_page)))
-        @if viewer.may_change && refusal.is_none() {
+        (quotas)
+        @if may_change {
             section { div.columns {
                 (ui::section("Change roles", &html! {}, &role_form(viewer, name, typed)))
-                @if let Some(user) = user { (login_forms(viewer, user)) }
+                (login_forms)
             } }
         }
     };
-    Ok(form::with_status_of(viewer.page(frame::head(name), &body), report))
+    Ok(viewer.page(frame::head(name), &body))
 }
 
 fn summary(user: &ListedUser) -> Html {
@@ -205,8 +261,9 @@ fn rotation_form(viewer: &Viewer, user: &ListedUser) -> Html {
     }
 }
 
-fn login_forms(viewer: &Viewer, user: &ListedUser) -> Html {
+async fn login_forms(viewer: &Viewer, user: &ListedUser) -> Result<Html, HttpError> {
     let name = user.user.as_str();
+    let removal = Restriction::RemoveUser.preview(&viewer.client.admin(), name).await?;
     let href = links::user(&user.user);
     let action = |path: &str, subcommand: &'static str, effect: &str, button: &str| {
         html! {
@@ -218,10 +275,11 @@ fn login_forms(viewer: &Viewer, user: &ListedUser) -> Html {
         }
     };
     let deletion = html! {
-        p { "This deletes the user's password, rights and quotas. It cannot be undone. A block and other denials stay." }
+        (frame::effect(&removal))
+        (question::previewed(&removal))
         (CommandLine::new("user remove", name).markup(viewer))
     };
-    html! {
+    Ok(html! {
         div {
             @if !user.mechanisms.is_empty() {
                 @let effect = "The former password stops working, and the user's connections are closed.";
@@ -237,5 +295,5 @@ fn login_forms(viewer: &Viewer, user: &ListedUser) -> Html {
             }))
             (ui::section("Delete the user", &html! {}, &DeletionConfirmation::form(&format!("{href}/delete"), "user", name, &deletion)))
         }
-    }
+    })
 }

@@ -37,7 +37,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
             return table(&users, query.page);
         }
         let hint = html! {
-            p { "Add a user here, or in a terminal:" }
+            p { @if frame::may_change_users(&viewer) { "Add a user here, or in a terminal:" } @else { "An admin adds a user with:" } }
             (CommandLine::new("user add", "NAME").markup(&viewer))
         };
         ui::empty("There are no users besides admin yet", &hint)
@@ -48,7 +48,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
 fn table(users: &[ListedUser], page: Option<usize>) -> Html {
     let paging = Paging::new(page, users.len());
     let table = ui::ColumnTable::new("users", paging.slice(users))
-        .column("User", "mono", |user| ui::link(&links::user(&user.user), &user.user))
+        .column("User", "mono wraps", |user| ui::link(&links::user(&user.user), &user.user))
         .column("Login", "", |user| {
  html! { @if user.blocked { (ui::badge(Tone::Bad, "blocked")) } @else { (user.login()) } }
 })
