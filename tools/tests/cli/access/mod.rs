@@ -131,8 +131,18 @@ impl Secured {
 
     /// A connection in Kafka's protocol and without TLS, as a user that [`Self::add`] has added.
     pub async fn kafka_as(&self, user: &str) -> Connection {
+        Connection::kafka_login(&self.broker.address, user, &self.password_of(user)).await
+    }
+
+    /// A session of the console, as a user that [`Self::add`] has added.
+    pub fn browser_of(&self, user: &str) -> Http {
+        self.https().logged_in(user, &self.password_of(user))
+    }
+
+    /// The password of a user that [`Self::add`] has added.
+    pub fn password_of(&self, user: &str) -> String {
         let password = std::fs::read_to_string(self.path(&format!("{user}.password"))).unwrap();
-        Connection::kafka_login(&self.broker.address, user, password.trim()).await
+        password.trim().to_owned()
     }
 
     /// An HTTP client with TLS, and without a login.

@@ -8,6 +8,7 @@ use thalweg_protocol::kafka::alter_user_scram_credentials::{
 };
 
 use super::{ADMIN_PASSWORD, Secured};
+use crate::cli::web::tasks::restrictions::confirmed;
 
 const ROTATE: &str = "user password ada --keep-former 1d --new-password-file second.password";
 
@@ -86,7 +87,7 @@ fn console_adds_a_password_and_ends_the_former() {
     admin.form("/users/ada/password", &[("keep_former", "7d")]).good();
     assert_eq!(accepts(&secured, "first"), [true; 2]);
     assert!(admin.get("/users/ada").good().text().contains("--end-former"));
-    admin.form("/users/ada/end-former-password", &[]).good();
+    confirmed(&admin, "/users/ada/end-former-password", &[]).good();
     assert_eq!(accepts(&secured, "first"), [false; 2]);
 }
 

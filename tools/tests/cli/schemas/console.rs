@@ -4,7 +4,9 @@ use serde_json::json;
 
 use super::{Site, optional_note, order, required_total};
 use crate::cli::access::Secured;
+use crate::cli::screen::terminal::Terminal;
 use crate::cli::web::tasks::html;
+use crate::cli::web::tasks::restrictions::{confirm, confirmed};
 
 #[test]
 fn form_checks_and_registers_a_version() {
@@ -88,26 +90,82 @@ fn each_deletion_needs_its_own_confirmation() {
     let site = Site::with_orders();
     site.add("orders-value", &order(&[optional_note()])).good();
     let http = site.http();
-    let soft = [("confirm", "orders-value")];
-    let permanent = [("confirm", "orders-value"), ("permanent", "true")];
+    let typed = [("confirm", "orders-value")];
     let path = "/schemas/orders-value/versions/2/delete";
     http.form(path, &[("confirm", "orders")]).failed(400, &["nothing was deleted"]);
-    http.form(path, &permanent).failed(409, &["is not soft-deleted"]);
-    http.form("/schemas/orders-value/versions/-1/delete", &soft).failed(404, &["no version -1"]);
-    assert_eq!(http.form(path, &soft).header("location"), Some("/schemas/orders-value?version=2"));
+    http.form("/schemas/orders-value/versions/-1/delete", &typed).failed(404, &["no version -1"]);
+    let [soft, late] = [(); 2].map(|()| http.get(path).good().text());
+    let href = "/schemas/orders-value?version=2";
+    assert_eq!(confirm(&http, path, &typed, &soft).header("location"), Some(href));
     site.broker.log_until(path);
-    http.form(path, &soft).failed(409, &["soft-deleted already", "cannot be undone"]);
+    let again = confirm(&http, path, &typed, &late).failed(409, &["cannot be undone"]).text();
     assert_eq!(site.json("schema show orders-value")["deleted_versions"], json!([2]));
-    assert_eq!(http.form(path, &permanent).header("location"), Some("/schemas/orders-value"));
+    let deleted = confirm(&http, path, &typed, &again);
+    assert_eq!(deleted.header("location"), Some("/schemas/orders-value"));
     assert_eq!(site.json("schema show orders-value")["deleted_versions"], json!([]));
 
     let path = "/schemas/orders-value/delete";
-    http.form(path, &soft);
+    let outdated = http.get(path).failed(200, &["with 1 version"]).text();
+    site.add("orders-value", &order(&[optional_note()])).good();
+    let again = confirm(&http, path, &typed, &outdated).failed(409, &["with 2 versions"]).text();
+    confirm(&http, path, &typed, &again);
     assert!(
         html::text(&http.get("/schemas?deleted=true").text(), "subjects").contains("(deleted)")
     );
-    assert_eq!(http.form(path, &permanent).header("location"), Some("/schemas"));
+    assert_eq!(confirmed(&http, path, &typed).header("location"), Some("/schemas"));
     assert_eq!(site.json("schema list --deleted"), json!([]));
+}
+
+#[test]
+fn command_asks_again_if_the_subject_has_grown() {
+    let site = Site::with_orders();
+    let words = ["schema", "delete", "orders-value", "--timeout", "1m"];
+    let mut terminal = Terminal::start(&mut site.broker.command(&words));
+    terminal.until("the question", |screen| screen.contains("with 1 version"));
+    site.add("orders-value", &order(&[optional_note()])).good();
+    terminal.press("orders-value\n");
+    terminal.until("the new question", |screen| screen.contains("with 2 versions"));
+    terminal.press("\n");
+    assert_eq!(terminal.end(), 1);
+    assert_eq!(site.json("schema show orders-value")["versions"], json!([1, 2]));
+}
+
+#[test]
+fn form_says_that_nothing_was_registered_or_compared() {
+    let site = Site::with_orders();
+    site.add("orders-value", &order(&[optional_note()])).good();
+    let notice = |path: &str, subject: &str, schema: &str| {
+        let fields = [("subject", subject), ("format", "avro"), ("schema", schema)];
+        let page = site.http().form(path, &fields).good().text();
+        assert!(!page.contains("is compatible"), "{page}");
+        html::text(&page, "no-effect")
+    };
+    for path in ["/new-schema", "/new-schema/check"] {
+        let older = notice(path, "orders-value", &order(&[]));
+        assert!(older.starts_with("Nothing was registered, because version 1"), "{older}");
+    }
+    let breaking = order(&[required_total()]);
+    let mistyped = notice("/new-schema/check", "order-value", &breaking);
+    assert!(mistyped.contains("there is no subject order-value"), "{mistyped}");
+    site.run("schema set orders-value --compatibility none").good();
+    assert!(notice("/new-schema/check", "orders-value", &breaking).contains("level NONE"));
+    assert_eq!(site.json("schema show orders-value")["versions"], json!([1, 2]));
+}
+
+#[test]
+fn example_is_called_valid_only_if_it_is() {
+    let site = Site::start();
+    for (topic, pattern, note) in [("fits", "^[a-z]+$", "It follows"), ("skus", "^SKU-", "Edit it")]
+    {
+        let properties = json!({"sku": {"type": "string", "pattern": pattern}});
+        let schema = json!({"type": "object", "properties": properties, "required": ["sku"]});
+        site.write("item.json", &schema.to_string());
+        site.run(&format!("topic create {topic} -p 1")).good();
+        site.run(&format!("schema add {topic}-value item.json")).good();
+        let form = site.http().get(&format!("/topics/{topic}/publish")).good().text();
+        let shown = html::text(&form, "publish-value-example-note");
+        assert!(shown.starts_with(note), "{shown}");
+    }
 }
 
 #[test]
@@ -117,15 +175,12 @@ fn writer_can_neither_set_a_level_nor_delete() {
     secured.add("ada", "--write orders");
     secured.run_as("ada", "schema add orders-value order.avsc").good();
     let before = secured.run("schema show orders-value").good().stdout;
-    let password = std::fs::read_to_string(secured.path("ada.password")).unwrap();
-    let http = secured.https().logged_in("ada", password.trim());
-    for (path, field) in [
-        ("/schema-settings", ("compatibility", "none")),
-        ("/schemas/orders-value/settings", ("compatibility", "none")),
-        ("/schemas/orders-value/versions/1/delete", ("confirm", "orders-value")),
-        ("/schemas/orders-value/delete", ("confirm", "orders-value")),
-    ] {
-        http.form(path, &[field]).failed(403, &["form-error"]);
+    let http = secured.browser_of("ada");
+    for path in ["/schema-settings", "/schemas/orders-value/settings"] {
+        http.form(path, &[("compatibility", "none")]).failed(403, &["form-error"]);
+    }
+    for path in ["/schemas/orders-value/versions/1/delete", "/schemas/orders-value/delete"] {
+        confirmed(&http, path, &[("confirm", "orders-value")]).failed(403, &["form-error"]);
     }
     assert_eq!(secured.run("schema show orders-value").good().stdout, before);
 }

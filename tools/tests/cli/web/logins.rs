@@ -3,8 +3,11 @@
 use serde_json::json;
 use thalweg_harness::http::Http;
 use thalweg_harness::{Broker, ClosedPort, TokenSigner, until_blocking};
-use thalweg_tls::{Trust, client_config};
+use thalweg_tls::issuing::always;
+use thalweg_tls::{Identity, Trust, client_config};
 
+use super::command;
+use super::tasks::html::text;
 use crate::cli::access::{ADMIN_PASSWORD, Secured};
 use crate::cli::command_line::security_files::Desk;
 
@@ -73,6 +76,51 @@ fn session_ends_with_logout_or_a_new_password() {
     second.get("/topics").good();
     secured.run("user password ada").good();
     second.get("/v1/topics").failed(401, &[]);
+}
+
+#[test]
+fn incomplete_login_is_explained_in_the_words_of_the_form() {
+    let secured = Secured::start();
+    for (field, cause) in [
+        (("user", "ada"), "both a user name and a password"),
+        (("password", "guessed"), "both a user name and a password"),
+        (("token", "abc"), "takes no tokens"),
+    ] {
+        let page = secured.https().form("/login", &[field]).failed(401, &[cause]).text();
+        assert!(!page.contains("SASL") && !page.contains("Basic"), "{page}");
+    }
+}
+
+#[test]
+fn certificate_leads_to_an_explanation_that_works() {
+    let secured = Secured::start_set("mutual", "enforce");
+    let pem = secured.authority.issue_client("ada", always()).unwrap();
+    secured.write("ada.pem", pem.certificate + &pem.key);
+    for line in [
+        "topic create orders secrets",
+        "user add bob --read secrets --settings-dir .",
+        "user grant ada --read orders",
+    ] {
+        let login = "--cert-file ada.pem --user admin --password-file admin.password";
+        secured.run(&format!("{line} {login}")).good();
+    }
+    let identity = Identity::read(&secured.path("ada.pem"), None, None).unwrap();
+    let browser = secured.https().tls(client_config(&secured.authority.trust(), Some(&identity)));
+
+    let login = browser.get("/topics");
+    let page = browser.get(login.header("location").unwrap()).good().text();
+    let notice = text(&page, "login-certificate");
+    assert!(
+        notice.contains("names the user ada") && notice.contains("thalweg console"),
+        "{notice}"
+    );
+    let bob = browser.logged_in("bob", &secured.password_of("bob"));
+    let topics = bob.get("/topics").good().text();
+    assert!(topics.contains("secrets") && !topics.contains("orders"), "{topics}");
+
+    let (_console, ready) = command::start(&secured, "--cert-file ada.pem");
+    let topics = command::with_token(&ready).get("/topics").good().text();
+    assert!(topics.contains("orders") && !topics.contains("secrets"), "{topics}");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod command;
+mod connections;
 mod exposure;
 mod groups;
 mod logins;

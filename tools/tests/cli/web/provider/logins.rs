@@ -4,8 +4,11 @@ use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use serde_json::{Value, json};
 use thalweg_harness::http::{Http, HttpReply};
+use thalweg_harness::until_blocking;
 
 use super::stand_in::StandIn;
+use crate::cli::web::connections::connections_of;
+use crate::cli::web::tasks::html::{element, text};
 
 const ORDERS: &str = "/v1/topics/orders/records";
 
@@ -43,6 +46,34 @@ fn login_leads_back_to_the_page_on_this_site() {
     let edited = format!("{kept}.{}", BASE64_URL_SAFE_NO_PAD.encode("//foreign.test"));
     let callback = provider.approve(reply.header("location").unwrap(), json!({}));
     assert_eq!(https.header("Cookie", &edited).get(&callback).header("location"), Some("/"));
+}
+
+#[test]
+fn pages_have_the_rights_of_a_token_until_the_logout() {
+    let provider = StandIn::start();
+    let secured = provider.broker();
+    secured.run("user grant Group:analysts --write orders").good();
+    let https = secured.https();
+    let with_token = |token: &str| https.form("/login", &[("token", token)]);
+    with_token(&provider.token(&json!({"exp": 1000, "iat": 0}))).failed(401, &["expired"]);
+    let logins: [&dyn Fn() -> HttpReply; 2] =
+        [&|| log_in(&https, &provider, "/", json!({})), &|| {
+            with_token(&provider.token(&json!({})))
+        }];
+    for login in logins {
+        let ada = https.with_cookie_of(&login());
+        let topics = ada.get("/topics").good().text();
+        assert!(topics.contains("orders") && !topics.contains("salaries"), "{topics}");
+        assert!(element(&ada.get("/schemas").good().text(), "main").contains("/new-schema"));
+        let published = ada.form("/topics/orders/publish", &[("value", "paid")]);
+        let record = ada.get(published.header("location").unwrap()).good().text();
+        assert!(text(&record, "record-value").contains("paid") && record.contains("--token-file"));
+        ada.get("/users").failed(403, &["User:ada lacks", "/logout"]);
+        assert!(connections_of(&secured, "ada") > 0);
+        ada.form("/logout", &[]);
+        assert_eq!(ada.get("/topics").header("location"), Some("/login?next=%2Ftopics"));
+        until_blocking("no connection is left", || connections_of(&secured, "ada") == 0);
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::html::{element, input, text};
+use super::restrictions::confirmed;
 use super::{Http, run_shown, started};
 use crate::cli::access::{ADMIN_PASSWORD, Secured};
 
@@ -27,21 +28,21 @@ fn user_is_added_changed_and_deleted() {
     let roles = |revoke| admin.form("/users/ada/roles", &[("write", "events"), ("revoke", revoke)]);
     roles("false").good();
     assert!(may("write"));
-    roles("true").good();
+    confirmed(&admin, "/users/ada/roles", &[("write", "events"), ("revoke", "true")]).good();
     assert!(!may("write") && may("read"));
     roles("true").failed(404, &["nothing was changed"]);
     admin.form("/users/ada/roles", &[]).failed(400, &["name at least one role"]);
 
-    admin.form("/users/ada/block", &[]).good();
+    confirmed(&admin, "/users/ada/block", &[]).good();
     assert!(!may("read"));
     admin.form("/users/ada/unblock", &[]).good();
-    let renewed = admin.form("/users/ada/password", &[]).good().text();
+    let renewed = confirmed(&admin, "/users/ada/password", &[]).good().text();
     secured.run_as("ada", "consume events").failed(1, &["refused the login"]);
     keep_password(renewed);
     secured.run_as("ada", "consume events").good();
 
     admin.form("/users/ada/delete", &[("confirm", "")]).failed(400, &["nothing was deleted"]);
-    assert_eq!(admin.form("/users/ada/delete", &[("confirm", "ada")]).status, 303);
+    confirmed(&admin, "/users/ada/delete", &[("confirm", "ada")]).good();
     assert_eq!(secured.run("user list --output json").good().json(), json!([]));
 }
 
@@ -52,15 +53,16 @@ fn acls_and_quotas_are_set_and_removed() {
     let remove = |page: &str, table: &str, names: &[&str]| {
         let values: Vec<_> = names.iter().map(|name| input(element(page, table), name)).collect();
         let fields = names.iter().copied().zip(values.iter().map(String::as_str));
-        admin.form(&format!("/{table}/remove"), &fields.collect::<Vec<_>>()).good();
+        let send = if table == "acls" { confirmed } else { Http::form };
+        send(&admin, &format!("/{table}/remove"), &fields.collect::<Vec<_>>()).good();
     };
     let acl =
         [("user", "<i>"), ("permission", "deny"), ("operation", "write"), ("resource", "topic")];
-    let add =
-        |name, host| admin.form("/acls", &[&acl[..], &[("name", name), ("host", host)]].concat());
+    let fields = |name, host| [&acl[..], &[("name", name), ("host", host)]].concat();
+    let add = |name, host| admin.form("/acls", &fields(name, host));
     add("a*b", "").failed(400, &["one topic"]);
     add("ev*", "nowhere").failed(400, &["host"]);
-    let page = add("ev*", "127.0.0.1").good().text();
+    let page = confirmed(&admin, "/acls", &fields("ev*", "127.0.0.1")).good().text();
     assert!(!page.contains("<i>"), "{page}");
     let stored = listed("acl");
     assert_eq!((&stored[0]["pattern"], &stored[0]["name"]), (&json!("prefixed"), &json!("ev")));
