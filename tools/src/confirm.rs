@@ -5,6 +5,7 @@ use std::io::{self, BufRead};
 use thalweg_command::console::Console;
 use thalweg_operations::Preview;
 use thalweg_operations::failure::Failure;
+use thalweg_operations::topics::Losses;
 
 /// Calls `ask` with the `first` preview, and makes the preview `again` after the answer. Asks anew
 /// while the two differ. Returns the newest preview, to which the consent applies.
@@ -21,11 +22,39 @@ pub(crate) async fn as_previewed<P: Preview, F: Future<Output = Result<P, Failur
             return Ok(shown);
         }
         let current = again().await?;
-        if current.fingerprint() == shown.fingerprint() {
+        if is_as_shown(console, &shown, &current) {
             return Ok(current);
         }
-        console.note("Nothing was done yet: the cluster has changed since this preview.");
         shown = current;
+    }
+}
+
+/// Tells the user if the preview has changed since the question.
+pub(crate) fn is_as_shown<P: Preview>(console: &Console, shown: &P, current: &P) -> bool {
+    let is_same = current.fingerprint() == shown.fingerprint();
+    if !is_same {
+        console.note("Nothing was done yet: the cluster has changed since this preview.");
+    }
+    is_same
+}
+
+/// Like [`consent_to`], but the answer applies only to the losses that were shown.
+pub(crate) async fn consent_to_losses<F: Future<Output = Result<Losses, Failure>>>(
+    console: &Console,
+    find: impl Fn() -> F,
+    is_settled: bool,
+) -> Result<(), Failure> {
+    let question = |losses: &Losses| {
+        if losses.is_empty() {
+            return ask(console, "The change deletes nothing now. Go on?");
+        }
+        ask_about(console, &losses.sentences)
+    };
+    match find().await {
+        Ok(first) if !is_settled && !first.is_empty() => {
+            as_previewed(console, first, find, question).await.map(drop)
+        }
+        found => consent_to(console, found.map(|losses| losses.sentences), is_settled),
     }
 }
 
@@ -76,13 +105,15 @@ pub(crate) fn consent_to(
     if !is_settled {
         return ask_about(console, &losses?);
     }
-    let losses = losses.unwrap_or_else(|failure| {
-        vec![format!("The losses are not known: {}", failure.without_hints().into_text())]
-    });
-    for loss in losses {
+    for loss in losses.unwrap_or_else(unknown_losses) {
         console.note(&format!("warning: after this change: {loss}"));
     }
     Ok(())
+}
+
+/// Stands for the losses if their check has failed.
+pub(crate) fn unknown_losses(failure: Failure) -> Vec<String> {
+    vec![format!("The losses are not known: {}", failure.without_hints().into_text())]
 }
 
 /// Whether there is a terminal for a question and its answer.

@@ -31,6 +31,12 @@ impl Preview for Fingerprint {
     }
 }
 
+impl<P: Preview> Preview for Vec<P> {
+    fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&self.iter().map(Preview::fingerprint).collect::<Vec<_>>())
+    }
+}
+
 impl fmt::Display for Fingerprint {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{:016x}", self.0)

@@ -5,10 +5,13 @@ use std::collections::BTreeSet;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, ErrorCode, RestoreTopic, TimestampMs, TopicId, TrashedTopic};
+use thalweg_client::{
+    Admin, AdminError, ErrorCode, RestoreTopic, TimestampMs, TopicId, TrashedTopic,
+};
 
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
+use crate::preview::{Fingerprint, Preview};
 use crate::remedy::NAME_TAKEN;
 use crate::results::Warned;
 use crate::{topics, values};
@@ -126,6 +129,38 @@ impl TrashEntry {
     }
 }
 
+/// A topic keeps its id when it is restored, gets further records, and is deleted again.
+impl Preview for TrashEntry {
+    fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&(self.id, self.deleted_at))
+    }
+}
+
+/// A deleted topic, and the newer topic that a restore would meet.
+#[derive(Clone, Debug)]
+pub struct RestorePreview {
+    pub entry: TrashEntry,
+    /// As by [`is_taken`].
+    pub is_taken: bool,
+    newer: Option<TopicId>,
+}
+
+impl RestorePreview {
+    /// `text` is as for [`find`].
+    pub async fn find(admin: &Admin, text: &str) -> Result<Self, Failure> {
+        let entry = find(admin, text).await?;
+        let newer = admin.describe_topic_metadata(&entry.topic).await;
+        let is_taken = !newer.as_ref().is_err_and(is_unknown_topic);
+        Ok(Self { entry, is_taken, newer: newer.ok().map(|topic| topic.id) })
+    }
+}
+
+impl Preview for RestorePreview {
+    fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&(self.entry.fingerprint(), self.newer))
+    }
+}
+
 /// The deleted topics that the user may see, by name and then by the time of their deletion.
 pub fn list(admin: &Admin) -> BoxFuture<'_, Result<Vec<TrashEntry>, Failure>> {
     Box::pin(
@@ -230,8 +265,11 @@ async fn suggest_another_name(admin: &Admin, topic: &str, failure: Failure) -> F
 
 /// Whether a topic has this name, unless the cluster denies that.
 pub async fn is_taken(admin: &Admin, name: &str) -> bool {
-    let described = admin.describe_topic_metadata(name).await;
-    !described.is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopic))
+    !admin.describe_topic_metadata(name).await.as_ref().is_err_and(is_unknown_topic)
+}
+
+fn is_unknown_topic(error: &AdminError) -> bool {
+    error.code() == Some(ErrorCode::UnknownTopic)
 }
 
 /// The advice for an unknown topic, if the trash has a topic with this former name.
@@ -249,15 +287,6 @@ pub fn way_back(topic: &str, is_restore_denied: bool) -> String {
     } else {
         format!("`thalweg trash restore {topic}` brings it back")
     }
-}
-
-/// Replaces the advice to create an unknown topic, if that topic can be restored.
-pub async fn suggest_restore(admin: &Admin, name: &str, failure: Failure) -> Failure {
-    if failure.kind() != FailureKind::Refused(ErrorCode::UnknownTopic) {
-        return failure;
-    }
-    let Some(hint) = restore_hint(admin, name).await else { return failure };
-    failure.without_hints().with_hint(hint)
 }
 
 /// Java's producer keeps the id of the newer topic for minutes, and librdkafka's and franz-go's

@@ -11,7 +11,7 @@ use thalweg_config::Defaults;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::{topics, values};
 
-use crate::confirm::consent_to;
+use crate::confirm::consent_to_losses;
 use crate::connect::Connect;
 
 /// The names for completion. Only the controller decides which names and values are valid.
@@ -82,8 +82,8 @@ impl SetArgs {
             admin.cluster_settings().await?
         } else {
             let change = self.change()?;
-            let losses = topics::losses_by_defaults(&admin, &self.settings, &self.resets).await;
-            consent_to(console, losses, self.yes)?;
+            let losses = || topics::losses_by_defaults(&admin, &self.settings, &self.resets);
+            consent_to_losses(console, losses, self.yes).await?;
             admin.alter_cluster(change).await?
         };
         let settings: Vec<_> = settings.iter().map(shown).collect();

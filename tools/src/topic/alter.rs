@@ -9,7 +9,7 @@ use thalweg_operations::topics::{self, Factor, TopicChange, TopicDone, insync_re
 use thalweg_operations::values;
 
 use crate::complete;
-use crate::confirm::consent_to;
+use crate::confirm::consent_to_losses;
 use crate::connect::Connect;
 
 /// Options of `thalweg topic alter`.
@@ -61,8 +61,8 @@ impl AlterArgs {
                 topics::alter(&admin, name, &trial).await?;
             }
         }
-        let losses = topics::losses(&admin, &names, &change).await;
-        consent_to(console, losses, self.yes || self.validate)?;
+        let losses = || topics::losses(&admin, &names, &change);
+        consent_to_losses(console, losses, self.yes || self.validate).await?;
         for name in &names {
             self.alter(&admin, name, console).await?;
         }

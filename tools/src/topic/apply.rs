@@ -11,15 +11,15 @@ use thalweg_operations::access::{self, ShownAcl, group_quota_warning};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::queues::QueueDifference;
 use thalweg_operations::topics::{self, moved_keys_note};
-use thalweg_operations::values;
+use thalweg_operations::{Fingerprint, Preview, values};
 
 use super::access_difference::{QuotaChange, ShownQuotaChange};
 use super::difference::{Difference, TopicAlteration};
 use super::plan::CheckedChanges;
 use super::rule_difference::RuleChange;
 use super::unlisted::{KeptEntry, UnlistedArgs};
-use super::wanted;
-use crate::confirm::{ask, consent_to};
+use super::wanted::{self, TopicFile};
+use crate::confirm::{ask, consent_to, is_as_shown, unknown_losses};
 use crate::connect::Connect;
 
 /// Options of `thalweg topic apply`.
@@ -108,23 +108,9 @@ impl ApplyArgs {
             console.note(warning);
         }
         let admin = self.connect.client()?.admin();
-        let plan = CheckedChanges::checked(&admin, &wanted, self.unlisted.revoke_unlisted).await?;
-        if !console.is_json() {
-            plan.show(&wanted, console)?;
-        }
-        console.flush()?;
-        note_unlisted_topics(&plan, console);
-        self.unlisted.check(&plan.access.acls.unlisted)?;
-        if !self.unlisted.revoke_unlisted {
-            note_unlisted_acls(&plan, console);
-        }
-        note_unknown_users(&plan, console);
-        note_losses(&admin, &plan, console).await?;
+        let plan = self.confirmed_plan(&admin, &wanted, console).await?;
         let is_applied = !self.dry_run && plan.is_change();
         if is_applied {
-            if !self.yes {
-                ask(console, "Make these changes?")?;
-            }
             execute(&admin, &plan, console).await?;
         } else if plan.is_change() {
             console.note("nothing was changed: leave out --dry-run to make these changes");
@@ -145,25 +131,86 @@ impl ApplyArgs {
         }
         Ok(())
     }
-}
 
-/// The question about the whole file covers these losses.
-async fn note_losses(
-    admin: &Admin,
-    plan: &CheckedChanges,
-    console: &Console,
-) -> Result<(), Failure> {
-    for difference in plan.changed_topics().into_iter().filter(|it| !it.is_new) {
-        if difference.adds_partitions() {
+    /// Shows the changes, and asks until the answer applies to the present state of the cluster.
+    async fn confirmed_plan(
+        &self,
+        admin: &Admin,
+        wanted: &TopicFile,
+        console: &mut Console,
+    ) -> Result<CheckedChanges, Failure> {
+        let revokes = self.unlisted.revoke_unlisted;
+        let mut shown = ApplyPreview::find(admin, wanted, revokes).await?;
+        loop {
+            self.show(&shown, wanted, console)?;
+            if self.yes || self.dry_run || !shown.plan.is_change() {
+                return Ok(shown.plan);
+            }
+            ask(console, "Make these changes?")?;
+            let current = ApplyPreview::find(admin, wanted, revokes).await?;
+            if is_as_shown(console, &shown, &current) {
+                self.unlisted.check(&current.plan.access.acls.unlisted)?;
+                return Ok(current.plan);
+            }
+            shown = current;
+        }
+    }
+
+    fn show(
+        &self,
+        ApplyPreview { plan, losses, .. }: &ApplyPreview,
+        wanted: &TopicFile,
+        console: &mut Console,
+    ) -> Result<(), Failure> {
+        if !console.is_json() {
+            plan.show(wanted, console)?;
+        }
+        console.flush()?;
+        note_unlisted_topics(plan, console);
+        self.unlisted.check(&plan.access.acls.unlisted)?;
+        if !self.unlisted.revoke_unlisted {
+            note_unlisted_acls(plan, console);
+        }
+        note_unknown_users(plan, console);
+        for difference in plan.changed_topics().into_iter().filter(|it| it.adds_partitions()) {
             console.note(&moved_keys_note(&difference.topic));
         }
-        let names = std::slice::from_ref(&difference.topic);
-        consent_to(console, topics::losses(admin, names, &difference.as_change()).await, true)?;
+        // The question about the whole file covers these losses.
+        consent_to(console, Ok(losses.clone()), true)
     }
-    for difference in plan.changed_queues() {
-        consent_to(console, difference.losses(admin).await, true)?;
+}
+
+/// The changes, and the losses by them.
+struct ApplyPreview {
+    plan: CheckedChanges,
+    losses: Vec<String>,
+    loss_facts: Vec<Fingerprint>,
+}
+
+impl ApplyPreview {
+    async fn find(admin: &Admin, wanted: &TopicFile, revokes: bool) -> Result<Self, Failure> {
+        let plan = CheckedChanges::checked(admin, wanted, revokes).await?;
+        let mut losses = Vec::new();
+        let mut loss_facts = Vec::new();
+        for difference in plan.changed_topics().into_iter().filter(|it| !it.is_new) {
+            let names = std::slice::from_ref(&difference.topic);
+            let found = topics::losses(admin, names, &difference.as_change()).await;
+            loss_facts.extend(found.as_ref().map(Preview::fingerprint));
+            losses.extend(found.map_or_else(unknown_losses, |found| found.sentences));
+        }
+        for difference in plan.changed_queues() {
+            let found = difference.losses(admin).await.unwrap_or_else(unknown_losses);
+            loss_facts.push(Fingerprint::of(&found.len()));
+            losses.extend(found);
+        }
+        Ok(Self { plan, losses, loss_facts })
     }
-    Ok(())
+}
+
+impl Preview for ApplyPreview {
+    fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&(self.plan.fingerprint(), &self.loss_facts))
+    }
 }
 
 /// A user who deletes a topic from a queue in the file must not take its jobs for ended.

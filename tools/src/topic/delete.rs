@@ -1,8 +1,10 @@
 //! `thalweg topic delete` and `delete-records`. They ask for confirmation; scripts pass `--yes`.
 
+use std::cell::Cell;
+
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{Admin, StartAt};
+use thalweg_client::{Admin, Offset, StartAt};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::cluster::FullDisks;
@@ -10,12 +12,12 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::queues::letter_topic_warnings;
 use thalweg_operations::read::KeepFrom;
 use thalweg_operations::topics::{
-    self, DeletionOptions, DeletionPreview, RecordCount, TopicDeletion,
+    self, DeletionOptions, DeletionPreview, TopicDeletion, TopicDeletionPreview,
 };
 use thalweg_operations::{trash, values};
 
 use crate::complete;
-use crate::confirm::{agree, ask, ask_about, can_ask, confirm};
+use crate::confirm::{agree, as_previewed, ask, ask_about, can_ask, confirm};
 use crate::connect::Connect;
 
 /// Options of `thalweg topic delete`.
@@ -66,7 +68,9 @@ impl DeleteArgs {
             console.note(&warning);
         }
         if !self.yes && !self.dry_run {
-            self.confirm(&admin, &names, console).await?;
+            let preview = || self.preview(&admin, &names);
+            let ask = |shown: &Vec<TopicDeletionPreview>| self.confirm(shown, console);
+            as_previewed(console, preview().await?, preview, ask).await?;
         }
         let options = DeletionOptions { purge: self.purge, validate: self.dry_run };
         for name in &names {
@@ -76,24 +80,29 @@ impl DeleteArgs {
     }
 
     /// Reports a misspelt name before it asks.
-    async fn confirm(
+    async fn preview(
         &self,
         admin: &Admin,
         names: &[String],
-        console: &Console,
-    ) -> Result<(), Failure> {
-        let trial = DeletionOptions { purge: self.purge, validate: true };
-        let mut described = Vec::new();
+    ) -> Result<Vec<TopicDeletionPreview>, Failure> {
+        let mut previews = Vec::new();
         for name in names {
-            let records = RecordCount::of(&admin.describe_topic(name).await?);
-            let outlook = topics::delete(admin, name, trial).await?.outlook();
-            described.push(format!("This deletes topic {name} with {records}. {outlook}"));
+            previews.push(TopicDeletionPreview::tried(admin, name, self.purge).await?);
+        }
+        Ok(previews)
+    }
+
+    fn confirm(&self, previews: &[TopicDeletionPreview], console: &Console) -> Result<(), Failure> {
+        let mut described = Vec::new();
+        for TopicDeletionPreview { topic, records, outlook, .. } in previews {
+            described.push(format!("This deletes topic {topic} with {records}. {outlook}"));
         }
         if !topics::is_pattern(&self.name) {
             return agree(console, &described.concat(), "topic", &self.name);
         }
         console.note(&described.join("\n"));
-        let all = format!("The pattern selects the {} above.", values::count(names.len(), "topic"));
+        let all =
+            format!("The pattern selects the {} above.", values::count(previews.len(), "topic"));
         agree(console, &all, "pattern", &self.name)
     }
 
@@ -118,19 +127,17 @@ impl DeleteRecordsArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
         topics::refuse_protected(&admin, std::slice::from_ref(&self.name)).await?;
-        let mut plan =
-            topics::plan_deletion(&admin, &self.name, self.partition, self.before.0).await?;
-        // In one partition, an offset names exactly the records that go.
-        let is_exact = matches!(self.before.0, StartAt::Offset(_)) && plan.len() == 1;
-        if !self.yes && (!is_exact || can_ask(console)) {
-            let preview = DeletionPreview::of(&admin, &self.name, &plan).await?;
-            match self.before.0 {
-                StartAt::Offset(offset) if !is_exact => {
-                    ask_about(console, &topics::losses_by_offset(&self.name, offset, &preview))?;
-                }
-                _ => self.confirm(preview.records, console)?,
-            }
-            plan = preview.plan();
+        let mut plan = self.plan(&admin).await?;
+        if !self.yes && (!self.is_exact(plan.len()) || can_ask(console)) {
+            let first = DeletionPreview::of(&admin, &self.name, &plan).await?;
+            // Records that arrive during the question stay.
+            let shown_plan = Cell::new(Vec::new());
+            let ask = |shown: &DeletionPreview| {
+                shown_plan.set(shown.plan());
+                self.confirm(shown, console)
+            };
+            as_previewed(console, first, || self.preview(&admin), ask).await?;
+            plan = shown_plan.into_inner();
         }
         let full_disks = FullDisks::of_topic(&admin, &self.name).await;
         let starts = topics::delete_records(&admin, &self.name, plan).await?;
@@ -147,7 +154,26 @@ impl DeleteRecordsArgs {
         Ok(console.table(&table)?)
     }
 
-    fn confirm(&self, records: RecordCount, console: &Console) -> Result<(), Failure> {
+    async fn plan(&self, admin: &Admin) -> Result<Vec<(i32, Offset)>, Failure> {
+        topics::plan_deletion(admin, &self.name, self.partition, self.before.0).await
+    }
+
+    async fn preview(&self, admin: &Admin) -> Result<DeletionPreview, Failure> {
+        DeletionPreview::of(admin, &self.name, &self.plan(admin).await?).await
+    }
+
+    /// In one partition, an offset names exactly the records that go.
+    const fn is_exact(&self, partitions: usize) -> bool {
+        matches!(self.before.0, StartAt::Offset(_)) && partitions == 1
+    }
+
+    fn confirm(&self, preview: &DeletionPreview, console: &Console) -> Result<(), Failure> {
+        if let StartAt::Offset(offset) = self.before.0
+            && !self.is_exact(preview.ranges.len())
+        {
+            return ask_about(console, &topics::losses_by_offset(&self.name, offset, preview));
+        }
+        let records = preview.records;
         let partition = self.partition.map_or_default(|it| format!("partition {it} of "));
         let place = format!("{partition}topic {}", self.name);
         if self.before.0 == StartAt::Latest {

@@ -175,6 +175,12 @@ fn describe_clients(
     }
     console.line("")?;
     console.table(&table)?;
+    for client in clients.iter().filter(|it| !it.refusals.is_empty()).take(CLIENTS_MAX) {
+        let name = values::printable(&client.client_id);
+        for refusal in client.refusals.iter().filter(|it| it.topic == topic) {
+            console.line(&format!("{name} was {}", refusal.with_reason()))?;
+        }
+    }
     if clients.len() > CLIENTS_MAX {
         console.line(&format!("and more: `thalweg client list --topic {topic}` lists them"))?;
     }

@@ -1,7 +1,7 @@
 //! Computes the changes that make a topic match a file. Pure.
 
 use serde::Serialize;
-use thalweg_client::{AlterTopic, DescribedTopic, NewTopic};
+use thalweg_client::{AlterTopic, DescribedTopic, NewTopic, TopicId};
 use thalweg_config::Durability;
 use thalweg_operations::topics::{Factor, TopicChange};
 
@@ -18,10 +18,13 @@ pub(super) struct Difference {
     pub(super) settings: Vec<Setting>,
     #[serde(skip)]
     pub(super) wanted: WantedTopic,
+    /// `None` for a new topic.
+    #[serde(skip)]
+    pub(super) id: Option<TopicId>,
 }
 
 /// A changed setting, or a changed number of partitions or replicas.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub(super) struct Setting {
     pub(super) key: String,
@@ -73,7 +76,8 @@ impl Difference {
         }
         let topic = wanted.name.clone();
         let is_new = found.is_none();
-        Ok(Self { topic, is_new, settings, wanted: wanted.clone() })
+        let id = found.map(|topic| topic.id);
+        Ok(Self { topic, is_new, settings, wanted: wanted.clone(), id })
     }
 
     /// Whether an existing topic gets more partitions.

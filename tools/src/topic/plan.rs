@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use thalweg_client::{Admin, ErrorCode, TopicListing};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
-use thalweg_operations::FailureKind;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::queues::QueueDifference;
 use thalweg_operations::topics::retention_to_keep;
 use thalweg_operations::values::count;
+use thalweg_operations::{FailureKind, Fingerprint, Preview};
 
 use super::access_difference::{AccessDifference, AclDifference, QuotaChange};
 use super::difference::{Difference, TopicAlteration};
@@ -235,6 +235,26 @@ impl CheckedChanges {
         let summary = format!("{} to set, {same} as the file says", count(quotas.len(), "quota"));
         (!quotas.is_empty()).then_some((table, summary))
     }
+}
+
+/// Covers the rows of all tables, and the identity of the topics that change.
+impl Preview for CheckedChanges {
+    fn fingerprint(&self) -> Fingerprint {
+        let topics = self.changed_topics();
+        let topics: Vec<_> = topics.iter().map(|it| (&it.topic, it.id, &it.settings)).collect();
+        let queues: Vec<_> = self.changed_queues().into_iter().map(queue_facts).collect();
+        let acls = &self.access.acls;
+        let quotas: Vec<_> = self.access.quotas.iter().map(QuotaChange::row).collect();
+        let rules: Vec<_> = self.rules.changes.iter().map(|it| (&it.key, &it.before)).collect();
+        let access = (&acls.new, &acls.revoked, &acls.unknown_users, quotas);
+        Fingerprint::of(&(topics, queues, access, rules))
+    }
+}
+
+fn queue_facts(queue: &QueueDifference) -> Fingerprint {
+    let QueueDifference { group, is_new, converts_group, added_topics, settings, .. } = queue;
+    let settings: Vec<_> = settings.iter().map(|it| (&it.key, &it.before)).collect();
+    Fingerprint::of(&(group, is_new, converts_group, added_topics, settings))
 }
 
 fn setting_row(

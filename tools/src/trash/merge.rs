@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 
+use futures_util::TryFutureExt;
 use thalweg_client::Admin;
 use thalweg_command::console::Console;
 use thalweg_command::signals::EndSignals;
@@ -10,7 +11,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::trash::{MergedTopic, TrashEntry};
 use thalweg_operations::values;
 
-use crate::confirm::consent_to;
+use crate::confirm::consent_to_losses;
 use crate::migrate::StatusLine;
 
 const REPEAT: &str = "the newer topic keeps the name, and the same command continues the merge";
@@ -37,11 +38,11 @@ pub(super) async fn merge(
         _ = signals.next() => return Err(Failure::failed("interrupted")),
     };
     line.take();
-    let effects = merge.effects().await?;
-    for dropped in &effects.dropped_settings {
+    for dropped in merge.effects().await?.dropped_settings {
         console.note(&format!("note: {dropped}"));
     }
-    let consent = consent_to(console, Ok(effects.losses), has_consent || is_dry_run);
+    let losses = || merge.effects().map_ok(|effects| effects.losses);
+    let consent = consent_to_losses(console, losses, has_consent || is_dry_run).await;
     consent.map_err(|it| it.with_hint(KEEP_APART))?;
     if !is_dry_run {
         let records = values::count(planned.result.records, "record");

@@ -8,7 +8,7 @@ use thalweg_operations::trash::{self, TrashEntry};
 use thalweg_operations::values;
 
 use crate::complete;
-use crate::confirm::confirm;
+use crate::confirm::{as_previewed, confirm};
 use crate::connect::Connect;
 
 /// Options of `thalweg trash purge`.
@@ -27,9 +27,11 @@ pub(crate) struct PurgeArgs {
 impl PurgeArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let entries = trash::select(&admin, &self.topic).await?;
+        let select = || trash::select(&admin, &self.topic);
+        let mut entries = select().await?;
         if !self.yes {
-            self.confirm(&entries, console)?;
+            let ask = |entries: &Vec<TrashEntry>| self.confirm(entries, console);
+            entries = as_previewed(console, entries, select, ask).await?;
         }
         for entry in &entries {
             trash::purge(&admin, entry).await?;

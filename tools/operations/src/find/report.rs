@@ -71,7 +71,7 @@ impl fmt::Display for FindProgress {
 }
 
 /// The end of a search.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 #[schemars(rename = "Summary")]
 pub struct FindSummary {
     /// Whether every offset of the range was searched.
@@ -103,7 +103,7 @@ impl FindSummary {
 }
 
 /// Records whose key or value was not decoded with its schema, and that may be further hits.
-#[derive(Debug, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct UndecodedValues {
     pub count: u64,
     /// The reason for the first of these records.

@@ -143,6 +143,9 @@ async fn copy(
         };
         let copy = publish.await.map_err(|failure| {
             let done = values::count(copies.len(), "record");
+            // A refusal would say that nothing was published, and invite a repetition.
+            let failure =
+                if copies.is_empty() { failure } else { Failure::failed(failure.into_wording()) };
             failure
                 .map_text(|text| format!("stopped at {place}, after the {done} before it: {text}"))
         })?;

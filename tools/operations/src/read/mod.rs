@@ -12,7 +12,7 @@ mod path;
 mod positions;
 mod reader;
 mod request;
-mod selection;
+pub(crate) mod selection;
 mod single;
 mod start;
 

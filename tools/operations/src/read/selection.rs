@@ -166,7 +166,7 @@ impl SelectedRecords {
     }
 }
 
-fn borrowed(record: &ConsumedRecord) -> RecordRef<'_> {
+pub(crate) fn borrowed(record: &ConsumedRecord) -> RecordRef<'_> {
     RecordRef {
         offset: record.offset,
         timestamp: record.timestamp,
@@ -177,12 +177,12 @@ fn borrowed(record: &ConsumedRecord) -> RecordRef<'_> {
 }
 
 /// The memory of a copied record.
-fn size(record: &ConsumedRecord) -> usize {
+pub(crate) fn size(record: &ConsumedRecord) -> usize {
     size_of::<ConsumedRecord>() + borrowed(record).payload_bytes()
 }
 
 /// The record with its own memory. Otherwise it would keep its whole fetch alive.
-fn copied(record: ConsumedRecord) -> ConsumedRecord {
+pub(crate) fn copied(record: ConsumedRecord) -> ConsumedRecord {
     let FoundRecord { key, value, headers, .. } = borrowed(&record).to_record();
     ConsumedRecord { key, value, headers, ..record }
 }

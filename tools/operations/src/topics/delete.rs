@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::{
     Admin, DeleteTopic, DescribedPartition, DescribedTopic, ErrorCode, Offset, OffsetQuery,
-    StartAt, TimestampMs,
+    StartAt, TimestampMs, TopicId,
 };
 use thalweg_config::TRASH_MS;
 use thalweg_units::timestamp;
@@ -18,6 +18,7 @@ use crate::clock::wall_clock;
 use crate::cluster::FullDisks;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
+use crate::preview::{Fingerprint, Preview};
 use crate::values;
 
 /// The first metadata version with the trash.
@@ -80,23 +81,63 @@ impl TopicDeletion {
     }
 }
 
-/// Says by the topic's settings and the disks whether its deletion could be undone; `None` if that
-/// is unknown. Unlike the trial of a deletion, this leaves no request to delete in the audit log.
-pub async fn deletion_outlook(admin: &Admin, topic: &DescribedTopic) -> Option<String> {
-    if admin.describe_cluster().await.ok()?.metadata_version < TRASH_SINCE {
-        return Some(FINAL.to_owned());
+/// The effect that the deletion of a topic would have at this moment.
+#[derive(Clone, Debug)]
+pub struct TopicDeletionPreview {
+    id: TopicId,
+    pub topic: String,
+    pub records: RecordCount,
+    /// Says whether the deletion could be undone; empty if that is unknown.
+    pub outlook: String,
+    is_final: bool,
+}
+
+impl TopicDeletionPreview {
+    /// Without an outlook.
+    pub fn of(topic: &DescribedTopic) -> Self {
+        Self {
+            id: topic.id,
+            topic: topic.name.clone(),
+            records: RecordCount::of(topic),
+            outlook: String::new(),
+            is_final: false,
+        }
     }
-    let setting = topic.configs.iter().find(|config| config.key == TRASH_MS)?;
-    if setting.value == "0" {
-        return Some(FINAL.to_owned());
+
+    /// Takes the outlook from a trial of the deletion.
+    pub async fn tried(admin: &Admin, topic: &str, purge: bool) -> Result<Self, Failure> {
+        let preview = Self::of(&admin.describe_topic(topic).await?);
+        let trial = delete(admin, topic, DeletionOptions { purge, validate: true }).await?;
+        Ok(Self { outlook: trial.outlook(), is_final: trial.expires_at.is_none(), ..preview })
     }
-    if admin.is_space_needed_for(topic.id).await.ok()? {
-        return Some(FINAL_FOR_SPACE.to_owned());
+
+    /// Takes the outlook from the topic's settings and the disks; `None` if they are unknown.
+    /// Unlike a trial, this leaves no request to delete in the audit log.
+    pub async fn estimated(admin: &Admin, topic: &DescribedTopic) -> Option<Self> {
+        let final_deletion =
+            |outlook: &str| Self { outlook: outlook.to_owned(), is_final: true, ..Self::of(topic) };
+        if admin.describe_cluster().await.ok()?.metadata_version < TRASH_SINCE {
+            return Some(final_deletion(FINAL));
+        }
+        let setting = topic.configs.iter().find(|config| config.key == TRASH_MS)?;
+        if setting.value == "0" {
+            return Some(final_deletion(FINAL));
+        }
+        if admin.is_space_needed_for(topic.id).await.ok()? {
+            return Some(final_deletion(FINAL_FOR_SPACE));
+        }
+        let outlook = format!(
+            "The deletion can be undone for at most {}. A younger topic, or a disk that fills up, shortens that time.",
+            readable_value(TRASH_MS, &setting.value)
+        );
+        Some(Self { outlook, ..Self::of(topic) })
     }
-    Some(format!(
-        "The deletion can be undone for at most {}. A younger topic, or a disk that fills up, shortens that time.",
-        readable_value(TRASH_MS, &setting.value)
-    ))
+}
+
+impl Preview for TopicDeletionPreview {
+    fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&(self.id, self.records.is_zero(), self.is_final))
+    }
 }
 
 pub async fn delete(
@@ -175,6 +216,7 @@ async fn plan_offset(
 /// The records that a deletion would remove at this moment.
 #[derive(Clone, Debug)]
 pub struct DeletionPreview {
+    topic: TopicId,
     pub records: RecordCount,
     pub ranges: Vec<DeletedRange>,
 }
@@ -213,12 +255,20 @@ impl DeletionPreview {
             let partition = partition.get();
             ranges.push(DeletedRange { partition, log_start, new_start, high_watermark });
         }
-        Ok(Self { records: RecordCount::below(&described, new_start), ranges })
+        Ok(Self { topic: described.id, records: RecordCount::below(&described, new_start), ranges })
     }
 
     /// The plan for exactly these records. Records that arrive after the preview stay.
     pub fn plan(&self) -> Vec<(i32, Offset)> {
         self.ranges.iter().map(|range| (range.partition, range.new_start)).collect()
+    }
+}
+
+/// The caller deletes by the [plan](DeletionPreview::plan) that the user has seen, so the consent
+/// depends only on the topic to which those offsets belong.
+impl Preview for DeletionPreview {
+    fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&self.topic)
     }
 }
 

@@ -10,6 +10,7 @@ use futures_util::future::BoxFuture;
 use thalweg_client::{Admin, AdminError, DescribedGroup, ErrorCode};
 use tokio::time::timeout;
 
+use super::effect::Losses;
 use crate::{Failure, values};
 
 /// The time for finding the queues of a topic.
@@ -25,38 +26,40 @@ pub fn moved_keys_note(topic: &str) -> String {
     )
 }
 
-/// A warning for each ordered queue that has a backlog in one of these topics, among the queues
-/// whose settings the user may see. If the brokers do not tell, the only warning says so.
-pub(super) fn overtaking_warnings<'a>(
+/// Adds a loss for each ordered queue that has a backlog in one of these topics, among the queues
+/// whose settings the user may see. If the brokers do not tell, a loss says so.
+pub(super) fn add_overtaking<'a>(
     admin: &'a Admin,
     topics: &'a [String],
-) -> BoxFuture<'a, Vec<String>> {
+    losses: &'a mut Losses,
+) -> BoxFuture<'a, ()> {
     Box::pin(async move {
-        let reason = match timeout(LOOKUP_MAX, find(admin, topics)).await {
-            Ok(Ok(warnings)) => return warnings,
-            Ok(Err(error)) if is_forbidden(&error) => return Vec::new(),
+        let reason = match timeout(LOOKUP_MAX, find(admin, topics, losses)).await {
+            Ok(Ok(())) => return,
+            Ok(Err(error)) if is_forbidden(&error) => return,
             Ok(Err(error)) => Failure::from(error).without_hints().into_text(),
             Err(_) => format!("no answer within {}", values::span(LOOKUP_MAX)),
         };
-        vec![format!(
-            "It is not known whether an ordered queue has a backlog, which new jobs could overtake: {reason}"
-        )]
+        let unknown =
+            "It is not known whether an ordered queue has a backlog, which new jobs could overtake";
+        losses.add(&unknown, format!("{unknown}: {reason}"));
     })
 }
 
-async fn find(admin: &Admin, topics: &[String]) -> Result<Vec<String>, AdminError> {
+async fn find(admin: &Admin, topics: &[String], losses: &mut Losses) -> Result<(), AdminError> {
     let (_, queues) = admin.list_groups_and_queues(&[]).await?;
-    let mut warnings = Vec::new();
     for names in Vec::from_iter(queues).chunks(DESCRIBED_MAX) {
         for queue in admin.describe_groups(names).await? {
             let backlogs: Vec<_> =
-                topics.iter().filter_map(|topic| warning(&queue, topic)).collect();
+                topics.iter().filter_map(|topic| Some((topic, warning(&queue, topic)?))).collect();
             if !backlogs.is_empty() && is_ordered(admin, &queue.group).await? {
-                warnings.extend(backlogs);
+                for (topic, backlog) in backlogs {
+                    losses.add(&(&queue.group, topic), backlog);
+                }
             }
         }
     }
-    Ok(warnings)
+    Ok(())
 }
 
 /// `None` if the queue has no backlog in the topic.

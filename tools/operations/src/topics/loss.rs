@@ -23,8 +23,9 @@ use thalweg_config::{
 use super::alter::{Factor, TopicChange};
 use super::count::RecordCount;
 use super::delete::DeletionPreview;
+use super::effect::{Losses, TopicEffect};
 use super::holds::may_be_held;
-use super::key_order::overtaking_warnings;
+use super::key_order::add_overtaking;
 use super::list::count_hidden;
 use super::units::{Quantity, readable_value};
 use crate::clock::wall_clock;
@@ -70,20 +71,20 @@ pub fn losses<'a>(
     admin: &'a Admin,
     topics: &'a [String],
     change: &'a TopicChange,
-) -> BoxFuture<'a, Result<Vec<String>, Failure>> {
+) -> BoxFuture<'a, Result<Losses, Failure>> {
     Box::pin(async move {
         let set = change.configs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
         let resets = change.resets.iter().map(String::as_str);
-        let Some(any) = topics.first() else { return Ok(Vec::new()) };
+        let Some(any) = topics.first() else { return Ok(Losses::default()) };
         let new = new_values(admin, any, set, resets, |limits| limits.defaults).await;
         let replicas = match change.replication_factor {
             Some(Factor::Fixed(count)) => Some(usize::from(count.unsigned_abs())),
             _ => None,
         };
         if new.is_empty() && replicas.is_none() && change.partitions.is_none() {
-            return Ok(Vec::new());
+            return Ok(Losses::default());
         }
-        let mut losses = Vec::new();
+        let mut losses = Losses::default();
         let mut growing = Vec::new();
         for name in topics {
             let topic = admin.describe_topic(name).await?;
@@ -98,10 +99,11 @@ pub fn losses<'a>(
                 effects.extend(by_partitions(&topic, &new));
                 growing.push(name.clone());
             }
-            losses.extend(sentences(&topic, &effects));
+            losses.concern(&topic);
+            losses.add_effects(&topic, effects);
         }
         if !growing.is_empty() {
-            losses.extend(overtaking_warnings(admin, &growing).await);
+            add_overtaking(admin, &growing, &mut losses).await;
         }
         Ok(losses)
     })
@@ -112,7 +114,7 @@ pub fn losses_by_defaults<'a>(
     admin: &'a Admin,
     settings: &'a [(String, String)],
     resets: &'a [String],
-) -> BoxFuture<'a, Result<Vec<String>, Failure>> {
+) -> BoxFuture<'a, Result<Losses, Failure>> {
     Box::pin(async move {
         let set = settings
             .iter()
@@ -123,11 +125,11 @@ pub fn losses_by_defaults<'a>(
         let set: Vec<_> = set.filter(|(key, _)| is_decisive(key)).collect();
         let resets: Vec<_> = resets.filter(|key| is_decisive(key)).collect();
         if set.is_empty() && resets.is_empty() {
-            return Ok(Vec::new());
+            return Ok(Losses::default());
         }
         let mut topics = admin.describe_topics().await?;
         topics.retain(|topic| !topic.internal);
-        let mut losses = Vec::new();
+        let mut losses = Losses::default();
         if let Some(any) = topics.first() {
             let set = set.into_iter();
             let resets = resets.into_iter();
@@ -135,7 +137,7 @@ pub fn losses_by_defaults<'a>(
             for topic in &topics {
                 let mut new = new.clone();
                 new.retain(|key, _| !sets_itself(topic, key));
-                losses.extend(sentences(topic, &by_settings(admin, topic, &new, true).await));
+                losses.add_effects(topic, by_settings(admin, topic, &new, true).await);
             }
         }
         let hidden = match count_hidden(admin).await {
@@ -144,7 +146,7 @@ pub fn losses_by_defaults<'a>(
             Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => "Topics".to_owned(),
             Err(error) => return Err(error.into()),
         };
-        losses.push(format!("{hidden} that you may not describe could lose records."));
+        losses.add(&hidden, format!("{hidden} that you may not describe could lose records."));
         Ok(losses)
     })
 }
@@ -175,8 +177,13 @@ pub(crate) async fn losses_of_letters(admin: &Admin, name: &str) -> Result<Vec<S
         return Ok(Vec::new());
     }
     let effect = by_age(admin, &topic, config.retention_ms.unsigned_abs(), true).await;
-    let effect = effect.map(|effect| format!("no longer holds dead letters, and {effect}"));
-    Ok(sentences(&topic, effect.as_slice()))
+    let effect = effect.map(|effect| TopicEffect {
+        rule: format!("no longer holds dead letters, and {}", effect.rule),
+        ..effect
+    });
+    let mut losses = Losses::default();
+    losses.add_effects(&topic, Vec::from_iter(effect));
+    Ok(losses.sentences)
 }
 
 /// The effects of a merge on the newer topic, whose records it appends to the deleted topic.
@@ -184,7 +191,7 @@ pub(crate) async fn losses_of_letters(admin: &Admin, name: &str) -> Result<Vec<S
 pub struct MergeEffects {
     /// A sentence for each setting of the newer topic that the deleted topic does not share.
     pub dropped_settings: Vec<String>,
-    pub losses: Vec<String>,
+    pub losses: Losses,
 }
 
 /// `settings` and `replicas` are those of the deleted topic, and empty if the controller does not
@@ -197,10 +204,12 @@ pub fn merge_effects<'a>(
 ) -> BoxFuture<'a, Result<MergeEffects, Failure>> {
     Box::pin(async move {
         let newer = admin.describe_topic(name).await?;
+        let mut losses = Losses::default();
+        losses.concern(&newer);
         if settings.is_empty() {
             let effect = "gets the settings of the deleted topic, which the controller's release \
                           does not tell, and which may keep less";
-            let losses = sentences(&newer, &[effect.to_owned()]);
+            losses.add_effects(&newer, vec![TopicEffect::of(effect)]);
             return Ok(MergeEffects { losses, ..MergeEffects::default() });
         }
         let dropped = newer.configs.iter().filter(|it| settings.get(&it.key) != Some(&it.value));
@@ -222,7 +231,8 @@ pub fn merge_effects<'a>(
             decisive.map(|(key, value)| (key.clone(), NewValue::Implied(value.clone()))).collect();
         let mut effects = by_settings(admin, &newer, &new, false).await;
         effects.extend(by_replicas(&newer, replicas));
-        Ok(MergeEffects { dropped_settings, losses: sentences(&newer, &effects) })
+        losses.add_effects(&newer, effects);
+        Ok(MergeEffects { dropped_settings, losses })
     })
 }
 
@@ -261,13 +271,6 @@ fn sets_itself(topic: &DescribedTopic, key: &str) -> bool {
     topic.configs.iter().any(|config| config.key == key && config.source == ConfigSource::Topic)
 }
 
-/// A topic without records loses nothing.
-fn sentences(topic: &DescribedTopic, effects: &[String]) -> Vec<String> {
-    let records = RecordCount::of(topic);
-    let effects = effects.iter().filter(|_| !records.is_zero());
-    effects.map(|effect| format!("Topic {}, with {records}, {effect}.", topic.name)).collect()
-}
-
 /// The topic's settings with these new values.
 fn resolve(topic: &DescribedTopic, new: &NewValues) -> TopicConfig {
     let mut entries: BTreeMap<_, _> =
@@ -280,21 +283,26 @@ fn resolve(topic: &DescribedTopic, new: &NewValues) -> TopicConfig {
     TopicConfig::resolve(&TopicOverrides::new(), &entries)
 }
 
-fn by_replicas(topic: &DescribedTopic, count: usize) -> Option<String> {
+fn by_replicas(topic: &DescribedTopic, count: usize) -> Option<TopicEffect> {
     let former = topic.replication_factor();
-    (count < former).then(|| format!("keeps only {count} of the {former} copies of each record"))
+    (count < former).then(|| {
+        TopicEffect::of(format!("keeps only {count} of the {former} copies of each record"))
+    })
 }
 
 /// Compaction replaces a value only within its partition.
-fn by_partitions(topic: &DescribedTopic, new: &NewValues) -> Option<String> {
+fn by_partitions(topic: &DescribedTopic, new: &NewValues) -> Option<TopicEffect> {
     let effect = "many keys move to other partitions, so their present values are never replaced, \
                   and the tombstones of Kafka's clients miss them";
     if topic.configs.is_empty() {
-        return Some(format!(
+        return Some(TopicEffect::of(format!(
             "has settings that you may not describe; if it is compacted, {effect}"
-        ));
+        )));
     }
-    resolve(topic, new).cleanup_policy.compacts().then(|| format!("is compacted: {effect}"))
+    resolve(topic, new)
+        .cleanup_policy
+        .compacts()
+        .then(|| TopicEffect::of(format!("is compacted: {effect}")))
 }
 
 /// The settings that a topic takes from the defaults.
@@ -308,18 +316,18 @@ async fn by_settings(
     topic: &DescribedTopic,
     new: &NewValues,
     are_defaults: bool,
-) -> Vec<String> {
+) -> Vec<TopicEffect> {
     if new.is_empty() || RecordCount::of(topic).is_zero() {
         return Vec::new();
     }
     if topic.configs.is_empty() {
-        return vec!["has settings that you may not describe, and may keep less".to_owned()];
+        return vec![TopicEffect::of("has settings that you may not describe, and may keep less")];
     }
     let unknown = new.iter().filter(|(_, value)| matches!(value, NewValue::Unknown));
     let unknown = unknown.map(|(key, _)| {
         format!("gets the brokers' default for {key}, which is not known here and may keep less")
     });
-    let mut effects: Vec<String> = unknown.collect();
+    let mut effects: Vec<_> = unknown.map(TopicEffect::of).collect();
     let is_named = |key: &str| matches!(new.get(key), Some(NewValue::Named(_)));
     let before = resolve(topic, &NewValues::new());
     let after = resolve(topic, new);
@@ -330,10 +338,10 @@ async fn by_settings(
                 by_size(admin, topic, bytes, is_named(RETENTION_BYTES)).await
             }
             Restriction::Compaction => {
-                Some("is compacted: it loses all records but the last of each key".to_owned())
+                Some(TopicEffect::of("is compacted: it loses all records but the last of each key"))
             }
             Restriction::EarlierCompaction => {
-                Some("loses outdated records or tombstones earlier than before".to_owned())
+                Some(TopicEffect::of("loses outdated records or tombstones earlier than before"))
             }
             Restriction::NoTiering => Some(by_end_of_tiering(admin, topic).await),
         });
@@ -350,14 +358,18 @@ async fn by_settings(
     effects
 }
 
-async fn by_age(admin: &Admin, topic: &DescribedTopic, ms: u64, is_named: bool) -> Option<String> {
-    let limit = Quantity::Duration.print(ms);
+async fn by_age(
+    admin: &Admin,
+    topic: &DescribedTopic,
+    ms: u64,
+    is_named: bool,
+) -> Option<TopicEffect> {
+    let rule = format!("keeps records for only {}", Quantity::Duration.print(ms));
     let due = older_than(admin, topic, ms.saturating_sub(SOON_MS)).await;
     if due.is_zero() {
-        return (!is_named)
-            .then(|| format!("keeps records for only {limit}: none is that old yet"));
+        return (!is_named).then(|| TopicEffect::of(format!("{rule}: none is that old yet")));
     }
-    Some(format!("keeps records for only {limit}: it loses {} within 12 hours", due.at_most()))
+    Some(TopicEffect::with_figures(rule, format!("it loses {} within 12 hours", due.at_most())))
 }
 
 async fn by_size(
@@ -365,33 +377,40 @@ async fn by_size(
     topic: &DescribedTopic,
     bytes: u64,
     is_named: bool,
-) -> Option<String> {
+) -> Option<TopicEffect> {
     let tiers = Tiers::find(admin, topic).await;
     let excess = topic.partitions.iter().map(|log| {
         let remote = if is_tiered(topic) { tiers.remote_bytes(log.partition)? } else { 0 };
         Some((u64::try_from(log.log_bytes).ok()? + remote).saturating_sub(bytes))
     });
-    let effect = match excess.sum::<Option<u64>>() {
+    let rule = format!("keeps only {} in each partition", Quantity::Size.print(bytes));
+    Some(match excess.sum::<Option<u64>>() {
         Some(0) if is_named => return None,
-        Some(0) => "none is that large yet".to_owned(),
+        Some(0) => TopicEffect::of(format!("{rule}: none is that large yet")),
         Some(excess) => {
-            format!("it loses up to {} of its oldest records now", values::size(excess))
+            let size = values::size(excess);
+            TopicEffect::with_figures(
+                rule,
+                format!("it loses up to {size} of its oldest records now"),
+            )
         }
-        None => "not all their sizes are known".to_owned(),
-    };
-    Some(format!("keeps only {} in each partition: {effect}", Quantity::Size.print(bytes)))
+        None => TopicEffect::of(format!("{rule}: not all their sizes are known")),
+    })
 }
 
 /// The copies in the store go in any case.
-async fn by_end_of_tiering(admin: &Admin, topic: &DescribedTopic) -> String {
+async fn by_end_of_tiering(admin: &Admin, topic: &DescribedTopic) -> TopicEffect {
     let tiers = Tiers::find(admin, topic).await;
     let only_remote = RecordCount::below(topic, |log: &DescribedPartition| {
         Some(tiers.local_start(log.partition).map_or(log.high_watermark, Offset::new))
     });
     if only_remote.is_zero() {
-        return "stops being tiered: the disks still have all its records".to_owned();
+        return TopicEffect::of("stops being tiered: the disks still have all its records");
     }
-    format!("stops being tiered: it loses {} now", only_remote.at_most())
+    TopicEffect::with_figures(
+        "stops being tiered",
+        format!("it loses {} now", only_remote.at_most()),
+    )
 }
 
 /// Only the default retention waits for queues, so even a longer retention can delete their jobs.
@@ -400,16 +419,15 @@ async fn by_end_of_holds(
     topic: &DescribedTopic,
     default_ms: i64,
     new_ms: i64,
-) -> Option<String> {
+) -> Option<TopicEffect> {
     // Without a hold, the default would have deleted older records.
     let overdue_ms = u64::try_from(default_ms + default_ms / 10).ok()? + HOUR_MS;
     let due_ms = u64::try_from(new_ms).ok()?.saturating_sub(SOON_MS);
     let due = older_than(admin, topic, due_ms.max(overdue_ms)).await;
     (!due.is_zero() && may_be_held(admin, &topic.name).await).then(|| {
-        format!(
-            "no longer keeps unfinished jobs and dead letters beyond its retention: it loses {} \
-             within 12 hours",
-            due.at_most()
+        TopicEffect::with_figures(
+            "no longer keeps unfinished jobs and dead letters beyond its retention",
+            format!("it loses {} within 12 hours", due.at_most()),
         )
     })
 }

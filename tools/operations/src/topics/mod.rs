@@ -7,6 +7,7 @@ mod count;
 mod create;
 mod delete;
 mod describe;
+mod effect;
 mod existing;
 mod health;
 mod holds;
@@ -22,12 +23,13 @@ pub use alter::{Factor, TopicChange, TopicDone, alter};
 pub use count::RecordCount;
 pub use create::{TopicCreation, TopicRequest, create};
 pub use delete::{
-    DeletedRange, DeletionOptions, DeletionPreview, NewStart, TopicDeletion, delete,
-    delete_records, deletion_outlook, plan_deletion, space_warnings,
+    DeletedRange, DeletionOptions, DeletionPreview, NewStart, TopicDeletion, TopicDeletionPreview,
+    delete, delete_records, plan_deletion, space_warnings,
 };
 pub use describe::{
     PartitionDescription, SettingSources, TopicDescription, TopicSetting, find_limits,
 };
+pub use effect::Losses;
 pub use health::{check_warnings, lagging, out_of_sync, partition_problems, placement};
 pub use key_order::moved_keys_note;
 pub(crate) use list::prefix_of;

@@ -89,7 +89,7 @@ async fn alter(
     topics::refuse_seconds(&change.configs)?;
     let losses = match topics::losses(&admin, std::slice::from_ref(&topic), &change).await {
         Err(_) if yes || change.validate => Vec::new(),
-        losses => losses?,
+        losses => losses?.sentences,
     };
     if !yes && !change.validate && !losses.is_empty() {
         // Nobody is asked about a change that the brokers would refuse.

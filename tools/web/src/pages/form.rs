@@ -89,6 +89,11 @@ pub(super) fn preview(form: &str, preview: &Html) -> Html {
     ui::section("Preview", &html! {}, &body)
 }
 
+/// Stands in for a form or a button that the viewer may not use.
+pub(super) fn not_offered() -> Html {
+    html! { p #not-offered .dim { "Your user lacks the right for this change, or this console is read-only." } }
+}
+
 /// Gives the page of a refused form the status of the refusal.
 pub(super) fn with_status(mut page: Response, error: Option<&HttpError>) -> Response {
     if let Some(error) = error {

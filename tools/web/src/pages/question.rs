@@ -11,11 +11,26 @@ use thalweg_operations::Preview;
 
 use super::ui::{self, PageHead, Tone};
 use super::viewer::Viewer;
+use crate::error::HttpError;
 use crate::forms::PREVIEWED_FIELD;
+
+const OUTDATED: &str =
+    "Nothing was done, because the cluster has changed since your preview. This is the effect now.";
 
 /// The hidden field of a form whose page shows the preview already.
 pub(super) fn previewed(preview: &impl Preview) -> Html {
     html! { input type="hidden" name=(PREVIEWED_FIELD) value=(preview.fingerprint().to_string()); }
+}
+
+/// Fails if the form carries another preview. For a form that is a confirmation already, such as
+/// one with a typed name. Its page then shows this error above the new preview.
+pub(super) fn check(viewer: &Viewer, preview: &impl Preview) -> Result<(), HttpError> {
+    match viewer.form.as_ref().and_then(|form| form.previewed.as_ref()) {
+        Some(shown) if *shown != preview.fingerprint().to_string() => {
+            Err(HttpError::new(StatusCode::CONFLICT, "outdated_preview", OUTDATED))
+        }
+        _ => Ok(()),
+    }
 }
 
 pub(super) struct Question<'a> {
@@ -39,9 +54,7 @@ impl Question<'_> {
             return None;
         }
         let is_outdated = form.previewed.is_some();
-        let outdated = html! {
-            "Nothing was done, because the cluster has changed since your preview. This is the effect now."
-        };
+        let outdated = html! { (OUTDATED) };
         let body = html! {
             form #question .form method="post" action=(form.action) {
                 @if is_outdated { div #outdated role="alert" { (ui::notice(Tone::Warn, &outdated)) } }

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
+use thalweg_client::access::Operation;
 use thalweg_operations::monitor::{Metric, MonitoredTopic};
 use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::values::{count, grouped};
@@ -13,6 +14,7 @@ use super::command_line::CommandLine;
 use super::ui::{self, FilterAndOrder, Icon, PageHead, Paging, Section, Sizes, Tone, links};
 use super::viewer::Viewer;
 use crate::extract::Query;
+use crate::rights::AclResource;
 use crate::route::Route;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -108,7 +110,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
     };
     let actions = html! {
         a #show-trash .button href="/trash" { (ui::icon(Icon::Trash)) "Trash" }
-        @if viewer.may_change {
+        @if viewer.may(Operation::Create, AclResource::AnyTopic) {
             a #new-topic .button.primary href="/new-topic" data-key="n" data-key-help="Create a topic" {
                 (ui::icon(Icon::Plus)) "New topic"
             }

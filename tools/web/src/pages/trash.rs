@@ -5,15 +5,18 @@ use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Html, html};
 use serde::Deserialize;
 use thalweg_client::ErrorCode;
-use thalweg_operations::trash::{self, RestoreNames, RestoredTopic, TrashEntry};
-use thalweg_operations::{Failure, FailureKind, Warned, values};
+use thalweg_client::access::Operation;
+use thalweg_operations::trash::{self, RestoreNames, RestorePreview, RestoredTopic, TrashEntry};
+use thalweg_operations::{FailureKind, Warned, values};
 
 use super::command_line::CommandLine;
 use super::form::{self, DeletionConfirmation};
+use super::question;
 use super::ui::{self, Icon, PageHead, Paging, Section, Tone, links};
 use super::viewer::Viewer;
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
+use crate::rights::AclResource;
 use crate::route::Route;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -68,9 +71,36 @@ fn table(entries: &[TrashEntry], page: Option<usize>) -> Html {
     html! { (table) (paging.links(|page| format!("/trash?page={page}"))) }
 }
 
+/// Passes the `page` of a topic on, unless it has failed because that topic is in the trash.
+pub(super) async fn or_deleted(
+    viewer: &Viewer,
+    topic: &str,
+    page: Result<Response, HttpError>,
+) -> Result<Response, HttpError> {
+    let error = match page {
+        Err(error) if error.error == FailureKind::Refused(ErrorCode::UnknownTopic).name() => error,
+        page => return page,
+    };
+    let entries = trash::list(&viewer.client.admin()).await.unwrap_or_default();
+    let Some(entry) = entries.iter().rfind(|entry| entry.topic == topic) else { return Err(error) };
+    let notice = ui::notice(
+        Tone::Warn,
+        &html! {
+            "The topic does not exist: it was deleted " (entry.deleted()) ". "
+            a #show-trashed href=(links::trashed(&entry.topic_id)) { "Show it in the trash" }
+        },
+    );
+    let head = PageHead::new(Section::Topics, topic).crumb("Topics", "/topics").summary(html! {});
+    if viewer.is_refresh {
+        // An open tab of the topic shows the notice in the place of its problems.
+        return Ok(viewer.page(head, &html! { div #topic-problems data-live { (notice) } }));
+    }
+    Ok(form::with_status(viewer.page(head, &html! { div #error { (notice) } }), Some(&error)))
+}
+
 async fn show(viewer: Viewer, Path(topic): Path<String>) -> Result<Response, HttpError> {
-    let entry = trash::find(&viewer.client.admin(), &topic).await?;
-    Ok(forms(&viewer, &entry, &Names::default(), None).await)
+    let preview = RestorePreview::find(&viewer.client.admin(), &topic).await?;
+    Ok(forms(&viewer, &preview, &Names::default(), None))
 }
 
 async fn command(viewer: Viewer, Path(topic): Path<String>, Form(names): Form<Names>) -> Html {
@@ -83,22 +113,17 @@ async fn restore(
     Form(names): Form<Names>,
 ) -> Result<Response, HttpError> {
     let admin = viewer.client.admin();
-    let entry = trash::find(&admin, &topic).await?;
-    Ok(match trash::restore(&admin, &entry, &names.given()).await {
+    let preview = RestorePreview::find(&admin, &topic).await?;
+    if let Err(outdated) = question::check(&viewer, &preview) {
+        return Ok(forms(&viewer, &preview, &names, Some(&outdated)));
+    }
+    Ok(match trash::restore(&admin, &preview.entry, &names.given()).await {
         Ok(restored) => {
             viewer.resample().await;
             restored_page(&viewer, restored)
         }
-        Err(failure) => forms(&viewer, &entry, &names, Some(&refusal(failure))).await,
+        Err(failure) => forms(&viewer, &preview, &names, Some(&failure.into())),
     })
-}
-
-/// Leaves out the hint for a taken name, which names the fields of the API instead of the form's.
-fn refusal(failure: Failure) -> HttpError {
-    if failure.kind() != FailureKind::Refused(ErrorCode::TopicExists) {
-        return failure.into();
-    }
-    failure.without_hints().into()
 }
 
 async fn purge(
@@ -107,9 +132,12 @@ async fn purge(
     Form(confirmation): Form<DeletionConfirmation>,
 ) -> Result<Response, HttpError> {
     let admin = viewer.client.admin();
-    let entry = trash::find(&admin, &topic).await?;
-    confirmation.check("topic", &entry.topic)?;
-    trash::purge(&admin, &entry).await?;
+    let preview = RestorePreview::find(&admin, &topic).await?;
+    confirmation.check("topic", &preview.entry.topic)?;
+    if let Err(outdated) = question::check(&viewer, &preview.entry) {
+        return Ok(forms(&viewer, &preview, &Names::default(), Some(&outdated)));
+    }
+    trash::purge(&admin, &preview.entry).await?;
     Ok(Redirect::to("/trash").into_response())
 }
 
@@ -117,18 +145,19 @@ fn head(topic: &str) -> PageHead {
     PageHead::new(Section::Topics, topic).crumb("Topics", "/topics").crumb("Trash", "/trash")
 }
 
-async fn forms(
+fn forms(
     viewer: &Viewer,
-    entry: &TrashEntry,
+    preview: &RestorePreview,
     names: &Names,
     error: Option<&HttpError>,
 ) -> Response {
-    let is_taken = trash::is_taken(&viewer.client.admin(), &entry.topic).await;
+    let entry = &preview.entry;
     let effect = html! {
         p {
             "This removes the deleted topic for good. It cannot be undone."
-            @if is_taken { " The newer topic of this name stays." }
+            @if preview.is_taken { " The newer topic of this name stays." }
         }
+        (question::previewed(entry))
         (CommandLine::new("trash purge", &entry.topic_id).markup(viewer))
     };
     let action = format!("{}/purge", links::trashed(&entry.topic_id));
@@ -136,12 +165,14 @@ async fn forms(
         DeletionConfirmation::form_with_button(&action, "Purge", &entry.topic, &effect);
     let body = html! {
         (form::error(error))
-        @if viewer.may_change {
-            (names.form(viewer, entry, is_taken))
-            (ui::section("Purge the topic", &html! {}, &purge_form))
+        @if viewer.may(Operation::Alter, AclResource::Cluster) {
+            (names.form(viewer, preview))
         } @else {
-            p.dim { "This console changes nothing. Use the command." }
+            (form::not_offered())
             (names.command(&entry.topic_id).markup(viewer))
+        }
+        @if viewer.may(Operation::Delete, AclResource::Topic(&entry.topic)) {
+            (ui::section("Purge the topic", &html! {}, &purge_form))
         }
     };
     let summary = html! { span.dim { (entry.summary()) " · expires " (entry.expires()) } };
@@ -175,12 +206,13 @@ impl Names {
             .option("--displace", self.displace.trim())
     }
 
-    /// `is_taken` says whether a newer topic has the former name.
-    fn form(&self, viewer: &Viewer, entry: &TrashEntry, is_taken: bool) -> Html {
+    fn form(&self, viewer: &Viewer, preview: &RestorePreview) -> Html {
+        let RestorePreview { entry, is_taken, .. } = preview;
         let action = format!("{}/restore", links::trashed(&entry.topic_id));
         html! {
             form #restore-form .form method="post" action=(action) data-command={ (action) "/command" } {
-                @if is_taken {
+                (question::previewed(preview))
+                @if *is_taken {
                     (ui::notice(Tone::Warn, &html! {
                         "A newer topic has this name. If a client has created it by accident, join both topics with "
                         code { "thalweg trash restore " (entry.topic) " --merge" }
@@ -193,7 +225,7 @@ impl Names {
                         input #restore-name name="name" value=(self.name) placeholder=(entry.topic) autocomplete="off";
                         small { "The topic gets its records, settings, offsets and jobs back" }
                     }
-                    @if is_taken {
+                    @if *is_taken {
                         label.field {
                             span { "Or rename the newer topic to" }
                             input #restore-displace name="displace" value=(self.displace) autocomplete="off";

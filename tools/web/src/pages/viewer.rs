@@ -57,6 +57,11 @@ impl Viewer {
         self.may_change && self.caller.has_right(operation, resource)
     }
 
+    /// Whether to offer a search, which a read-only console allows, too.
+    pub(super) fn may_read(&self, topic: &str) -> bool {
+        self.caller.has_right(Operation::Read, AclResource::Topic(topic))
+    }
+
     /// The options with which a command reaches the same cluster, as the same user.
     pub(super) fn command_options(&self) -> CommandOptions {
         let mut options = self.web.options().commands.clone();

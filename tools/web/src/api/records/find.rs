@@ -9,7 +9,8 @@ use thalweg_client::SearchCursor;
 use thalweg_operations::clock::Started;
 use thalweg_operations::export::ExportedRecords;
 use thalweg_operations::find::{
-    FindRequest, Finder, Hit, Line, PROGRESS_INTERVAL, SearchKey, bytes_max, key_base64,
+    FindRequest, FindSummary, Finder, Hit, Line, NewestFirst, PROGRESS_INTERVAL, SearchKey,
+    bytes_max, key_base64,
 };
 use thalweg_operations::read::{Encoding, EndBefore, IsolationName, JsonRecord, Reason, StartFrom};
 use thalweg_operations::{Failure, values};
@@ -77,6 +78,10 @@ pub(super) struct FindQuery {
     /// line names them.
     #[serde(default)]
     partial: bool,
+    /// With `download`: sort the hits of all partitions by their timestamps. The file then begins
+    /// only after the whole range is searched, and many hits need several searches.
+    #[serde(default)]
+    newest_first: bool,
 }
 
 impl FindQuery {
@@ -86,6 +91,13 @@ impl FindQuery {
             ("key_base64", self.key_base64.is_some()),
             ("key_contains", self.key_contains.is_some()),
         ])?;
+        at_most_one(&[
+            ("newest_first", self.newest_first),
+            ("count or bytes_max", self.count.is_some() || self.bytes_max.is_some()),
+        ])?;
+        if self.newest_first && self.download.is_none() {
+            return Err(HttpError::invalid("newest_first needs download"));
+        }
         let binary_key = optional("key_base64", self.key_base64.as_deref(), key_base64)?;
         let key = self.key.map(SearchKey::Text).or(binary_key.map(SearchKey::Bytes));
         let has_key = key.is_some() || self.key_contains.is_some();
@@ -144,9 +156,15 @@ pub(super) async fn find(
     };
     let mut file = Download::requested(&topic, wanted)?;
     let file_headers = file.as_ref().map_or_default(Download::headers);
+    let is_sorted = query.newest_first;
     let request = FindRequest { decoder: web.decoder(&caller), ..query.request(&topic)? };
     let client = caller.own_client()?;
-    let finder = Finder::start(&client, &request).await?;
+    let finder = if is_sorted {
+        let sorted = NewestFirst::start(&client, &request, &web.read_request(&topic)).await?;
+        HitSource::Sorted(Box::new(sorted))
+    } else {
+        HitSource::AsFound(Box::new(Finder::start(&client, &request).await?))
+    };
     let opening = match &mut file {
         Some(file) => {
             file.opening(&client, ExportedRecords::Hits(&request), &request.decoder).await?
@@ -168,8 +186,29 @@ pub(super) async fn find(
     Ok(response)
 }
 
+enum HitSource {
+    AsFound(Box<Finder>),
+    Sorted(Box<NewestFirst>),
+}
+
+impl HitSource {
+    async fn next(&mut self) -> Result<Option<Vec<Hit>>, Failure> {
+        match self {
+            Self::AsFound(finder) => finder.next().await,
+            Self::Sorted(sorted) => sorted.next().await,
+        }
+    }
+
+    fn summary(&self) -> FindSummary {
+        match self {
+            Self::AsFound(finder) => finder.summary(),
+            Self::Sorted(sorted) => sorted.summary(),
+        }
+    }
+}
+
 struct Search {
-    finder: Finder,
+    finder: HitSource,
     /// The hits that did not fit into the last chunk. Decoded, they can be much larger than their
     /// response.
     hits: VecDeque<Hit>,
@@ -218,7 +257,7 @@ impl StreamSource for Search {
             }
         }
         if self.file.is_none() && self.reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
-            chunk.push(&Line::Progress(self.finder.progress()))?;
+            chunk.push(&Line::Progress(self.finder.summary().progress))?;
             self.reported = Some(Started::now());
         }
         Ok(true)

@@ -30,8 +30,8 @@ export async function toggleRecord(row) {
 
   const details = document.createElement("tr");
   details.className = "details";
-  // A search sorts its rows by this attribute.
-  details.dataset.timestamp = row.dataset.timestamp;
+  // A search sorts its rows by these attributes.
+  Object.assign(details.dataset, row.dataset);
   const content = details.insertCell().appendChild(document.createElement("div"));
   content.textContent = "Loading …";
   row.after(details);

@@ -31,9 +31,11 @@ function fieldsOf(form) {
   return new URLSearchParams(fields.map(([name, value]) => [name, String(value)]));
 }
 
-/** @param {Element} row */
-function timestamp(row) {
-  return Number(row.getAttribute("data-timestamp"));
+/** Compares rows in the order of the downloads. @param {Element} first @param {Element} second */
+function newestFirst(first, second) {
+  /** @param {string} name */
+  const difference = (name) => Number(second.getAttribute(name)) - Number(first.getAttribute(name));
+  return difference("data-timestamp") || difference("data-partition") || difference("data-offset");
 }
 
 /** Yields the objects of a response with JSON lines. @param {Response} response */
@@ -48,6 +50,12 @@ async function* jsonLines(response) {
   }
 }
 
+/** Replaces the command of a form, and cancels the requests for it. @param {HTMLFormElement} form @param {string} html */
+function showCommand(form, html) {
+  child(form, ".equivalent", HTMLElement).replaceWith(fragment(html));
+  form.dispatchEvent(new Event("commandshown"));
+}
+
 /** The table of a topic's records, which one stream at a time fills. */
 class RecordTable {
   #form;
@@ -58,7 +66,7 @@ class RecordTable {
   #status = child(document, "#records-status", HTMLElement);
   #tail = child(document, "#tail", HTMLButtonElement);
   #stream = new AbortController();
-  /** The fields of the last search, which continuing it needs unchanged. */
+  /** The fields of the last search or tail, which continuing it needs unchanged. */
   #searched = new URLSearchParams();
 
   /** @param {HTMLFormElement} form */
@@ -82,10 +90,10 @@ class RecordTable {
     by.addEventListener("change", () => {
       this.#text.placeholder = by.selectedOptions[0].dataset.hint ?? "";
     });
-    this.#tail.addEventListener("click", () => (this.#isLive ? this.#pause() : this.#follow()));
+    this.#tail.addEventListener("click", () => (this.#isLive ? this.#pause() : this.#startTail()));
     this.#status.addEventListener("click", ({ target }) => {
       if (!(target instanceof HTMLElement)) return;
-      if (target.id === "search-more") this.#search(target.dataset.cursor ?? "", target.dataset.skipped);
+      if (target.id === "search-more") this.#search(target.dataset.cursor ?? "", target.dataset.fields);
       if (target.id === "search-stop") this.#end("incomplete", "Incomplete: the search was stopped.");
     });
     // Browsers allow only six connections to a host, so a hidden tab gives up its stream.
@@ -114,23 +122,30 @@ class RecordTable {
     this.#search("");
   }
 
-  /** @param {string} cursor @param {string} skipped Whether the search has left out records so far. */
-  #search(cursor, skipped = "false") {
-    const body = new URLSearchParams([...this.#searched, ["resume", cursor], ["skipped", skipped]]);
+  /** @param {string} cursor @param {string} earlier The range and the totals of the search so far, as a query. */
+  #search(cursor, earlier = "") {
+    const body = new URLSearchParams([...this.#searched, ["resume", cursor]]);
+    for (const [name, value] of new URLSearchParams(earlier)) body.set(name, value);
     this.#begin("searching", "Searching …");
     this.#read(this.#form.dataset.search ?? "", { method: "POST", body }, (rows) => {
       if (rows.length === 0) return;
       const all = [...this.#rows.children, ...rows];
-      this.#rows.append(...all.sort((a, b) => timestamp(b) - timestamp(a)));
+      this.#rows.append(...all.sort(newestFirst));
     });
   }
 
+  /** The tail applies the form's condition, but has no range. */
+  #startTail() {
+    for (const name of ["from", "until"]) child(this.#form, `[name=${name}]`, HTMLInputElement).value = "";
+    this.#columns.value = this.#columns.defaultValue;
+    this.#remember();
+    this.#follow();
+  }
+
   #follow() {
-    const query = new URLSearchParams({ partition: child(this.#form, "#search-partition", HTMLInputElement).value });
-    query.set("columns", this.#columns.defaultValue);
     let isFirst = true;
     this.#begin("live", "Connecting …");
-    this.#read(`${this.#tail.dataset.url}?${query}`, {}, (rows) => {
+    this.#read(`${this.#tail.dataset.url}?${this.#searched}`, {}, (rows) => {
       if (isFirst) this.#rows.replaceChildren();
       else for (const row of rows) row.classList.add("arrived");
       isFirst = false;
@@ -140,7 +155,7 @@ class RecordTable {
   }
 
   #pause() {
-    this.#end("newest", "The live tail is paused.");
+    this.#end("newest", `The live tail is paused since ${new Date().toISOString().slice(11, 19)} UTC.`);
   }
 
   /** @param {string} state @param {string} text */
@@ -184,6 +199,7 @@ class RecordTable {
         if (reconnects && update.state === "failed") throw new Error(fragment(update.status).textContent ?? "");
         addRows([...fragment(update.rows).children]);
         this.#show(update.state, fragment(update.status));
+        if (update.command) showCommand(this.#form, update.command);
       }
       if (["live", "searching"].includes(this.#status.dataset.state ?? "")) {
         throw new Error("the broker has closed the connection");
@@ -210,10 +226,16 @@ function followCommand(form) {
       child(form, ".equivalent", HTMLElement).replaceWith(fragment(html));
     }
   };
+  // After Back, the fields are no longer those for which the server has rendered the command.
+  if (form.id && history.state?.sent?.form === form.id) update().catch(() => {});
   form.addEventListener("input", () => {
     clearTimeout(timer);
     // The page's banner reports a lost connection.
     timer = setTimeout(() => update().catch(() => {}), TYPING_PAUSE_MS);
+  });
+  form.addEventListener("commandshown", () => {
+    clearTimeout(timer);
+    newest++;
   });
   form.addEventListener("keydown", (event) => {
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) form.requestSubmit();

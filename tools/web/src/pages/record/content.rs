@@ -96,6 +96,21 @@ impl<'a> RecordField<'a> {
         }
     }
 
+    /// The preview, which opens the whole content if it is only the beginning.
+    pub(super) fn expandable(self) -> Html {
+        let bytes_max =
+            if self.text().is_some() { PREVIEW_BYTES_MAX } else { PREVIEW_HEX_BYTES_MAX };
+        if self.bytes.is_none_or(|bytes| bytes.len() <= bytes_max) {
+            return self.preview();
+        }
+        html! {
+            details.expandable {
+                summary { span.beginning { (self.preview()) " " } span.dim { (self.description()) } }
+                div.content { (self.full()) }
+            }
+        }
+    }
+
     /// The format and the size, such as `JSON, 712 B`.
     pub(super) fn description(self) -> String {
         let Some(bytes) = self.bytes else { return String::new() };

@@ -5,6 +5,7 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Html, html};
 use serde::Deserialize;
+use thalweg_client::access::Operation;
 use thalweg_client::{Client, ConsumedRecord, DELIVER_AT_HEADER, Isolation};
 use thalweg_operations::find::{GroupOffsets, GroupPosition};
 use thalweg_operations::{Failure, FailureKind, TimeOfDelivery, read, time_of_delivery, values};
@@ -15,8 +16,10 @@ use super::seek::Seek;
 use crate::error::HttpError;
 use crate::extract::{Path, Query};
 use crate::pages::command_line::CommandLine;
+use crate::pages::trash;
 use crate::pages::ui::{self, Icon, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::rights::AclResource;
 use crate::route::Route;
 
 /// The most headers or groups on the page.
@@ -37,7 +40,10 @@ async fn page(
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
     let admin = viewer.client.admin();
-    let described = admin.describe_topic(&topic).await?;
+    let described = match admin.describe_topic(&topic).await {
+        Ok(described) => described,
+        Err(error) => return trash::or_deleted(&viewer, &topic, Err(error.into())).await,
+    };
     let log = described.partitions.iter().find(|log| log.partition.get() == partition);
     let log = log.filter(|it| it.error.is_none());
     if let (Some(seek), Some(log)) = (query.seek, log)
@@ -94,7 +100,7 @@ fn actions(viewer: &Viewer, record: &ConsumedRecord, has_previous: bool, has_nex
                 (ui::icon(Icon::Download)) "Download"
             }
         }
-        @if viewer.may_change {
+        @if viewer.may(Operation::Write, AclResource::Topic(topic)) {
             a #publish .button href={ (links::topic(topic)) "/publish?copy=" (partition) "/" (offset) }
                 data-key="p" data-key-help="Edit and publish a copy" { (ui::icon(Icon::Send)) "Edit a copy" }
         }
@@ -140,7 +146,7 @@ async fn body(
             div {
                 (ui::section("Timestamp", &html! {}, &time))
                 (delivery(record))
-                (ui::section("Groups", &html! {}, &readers(record, groups)))
+                (ui::section("Groups", &html! {}, &readers(viewer, record, groups)))
                 div.headers data-in-row { (ui::section("Headers", &html! {}, &headers(record))) }
             }
         }
@@ -171,8 +177,8 @@ fn headers(record: &ConsumedRecord) -> Html {
         } @else {
             table #record-headers .header-list { tbody { @for header in record.headers.iter().take(ROWS_MAX) {
                 tr {
-                    td.mono.dim { (RecordField::new(Some(header.key), None).preview()) }
-                    td.mono { (RecordField::new(header.value, None).preview()) }
+                    td.mono.dim { (RecordField::new(Some(header.key), None).expandable()) }
+                    td.mono { (RecordField::new(header.value, None).expandable()) }
                 }
             } } }
             (omitted(count, "header"))
@@ -180,7 +186,7 @@ fn headers(record: &ConsumedRecord) -> Html {
     }
 }
 
-fn readers(record: &ConsumedRecord, groups: &GroupOffsets) -> Html {
+fn readers(viewer: &Viewer, record: &ConsumedRecord, groups: &GroupOffsets) -> Html {
     let positions = groups.positions(record.partition, record.offset);
     html! {
         div #record-groups .stack {
@@ -191,7 +197,7 @@ fn readers(record: &ConsumedRecord, groups: &GroupOffsets) -> Html {
                 p.dim { "No group reads this partition." }
             } @else if let Some(positions) = &positions {
                 div.scroll { table { tbody {
-                    @for position in positions.iter().take(ROWS_MAX) { (reader(record, position)) }
+                    @for position in positions.iter().take(ROWS_MAX) { (reader(viewer, record, position)) }
                 } } }
                 (omitted(positions.len(), "group"))
                 small.dim {
@@ -205,7 +211,7 @@ fn readers(record: &ConsumedRecord, groups: &GroupOffsets) -> Html {
     }
 }
 
-fn reader(record: &ConsumedRecord, position: &GroupPosition) -> Html {
+fn reader(viewer: &Viewer, record: &ConsumedRecord, position: &GroupPosition) -> Html {
     let href = links::group(&position.group);
     let to = record.offset.to_string();
     let scope = format!("{}:{}", record.topic, record.partition);
@@ -220,7 +226,11 @@ fn reader(record: &ConsumedRecord, position: &GroupPosition) -> Html {
             td.grow { a href=(href) { (ui::name(&position.group)) } }
             td { (ui::badge(tone, word)) }
             td.num.dim title="The committed offset" { "at " (ui::number(position.committed)) }
-            td.num { a.reset-here href=(reset) { "Reset to here" } }
+            td.num {
+                @if viewer.may(Operation::Read, AclResource::Group(&position.group)) {
+                    a.reset-here href=(reset) { "Reset to here" }
+                }
+            }
         }
     }
 }

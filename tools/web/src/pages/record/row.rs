@@ -28,13 +28,13 @@ impl RecordTable {
     /// The style sheet shows the column of groups only for the hits of a search.
     pub(in crate::pages) fn around(&self, rows: &Html, is_selectable: bool) -> Html {
         html! {
-            div.scroll { table #records .selectable[is_selectable] {
+            div.scroll { table #records .selectable[is_selectable] .with-columns[!self.columns.0.is_empty()] {
                 thead { tr {
                     th.select { input #select-all type="checkbox" aria-label="Select all records"; }
                     th.time { "Time (UTC)" } th.num.place { "Partition" } th.num.offset { "Offset" }
                     th.key { "Key" }
                     @if self.columns.0.is_empty() { th.value { "Value" } }
-                    @for column in &self.columns.0 { th.value { (ui::name(&column.heading)) } }
+                    @for column in &self.columns.0 { th.value title=(column.heading) { (ui::name(&column.heading)) } }
                     th.num.size.wide { "Size" }
                     th.groups { "Passed by" }
                 } }

@@ -4,15 +4,17 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Html, html};
 use serde::Deserialize;
-use thalweg_operations::topics::{self, TopicChange};
+use thalweg_client::access::Operation;
+use thalweg_operations::topics::{self, Losses, TopicChange};
 use thalweg_operations::values;
 
 use crate::error::HttpError;
 use crate::extract::{Form, Path};
 use crate::pages::command_line::CommandLine;
-use crate::pages::form;
 use crate::pages::ui::{self, Icon, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::pages::{form, question, trash};
+use crate::rights::AclResource;
 use crate::route::Route;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -33,7 +35,7 @@ struct Growth {
 }
 
 async fn blank(viewer: Viewer, Path(topic): Path<String>) -> Result<Response, HttpError> {
-    Growth::default().page(&viewer, &topic, None).await
+    trash::or_deleted(&viewer, &topic, Growth::default().page(&viewer, &topic, None).await).await
 }
 
 async fn command(viewer: Viewer, Path(topic): Path<String>, Form(growth): Form<Growth>) -> Html {
@@ -52,12 +54,20 @@ async fn add(
     Ok(Redirect::to(&format!("{}?tab=partitions", links::topic(&topic))).into_response())
 }
 
+/// They are the same for any number of further partitions.
+async fn losses_by_growth(viewer: &Viewer, topic: &str) -> Result<Losses, HttpError> {
+    let growth = TopicChange { partitions: Some(i32::MAX), ..TopicChange::default() };
+    Ok(topics::losses(&viewer.client.admin(), &[topic.to_owned()], &growth).await?)
+}
+
 impl Growth {
     async fn apply(&self, viewer: &Viewer, topic: &str) -> Result<(), HttpError> {
         let admin = viewer.client.admin();
         let partitions = form::required("partitions", self.partitions.trim(), values::whole)?;
         let change = TopicChange { partitions: Some(partitions), ..TopicChange::default() };
-        if !self.yes && !topics::losses(&admin, &[topic.to_owned()], &change).await?.is_empty() {
+        let losses = losses_by_growth(viewer, topic).await?;
+        question::check(viewer, &losses)?;
+        if !self.yes && !losses.is_empty() {
             let message = "nothing was changed: confirm the effects below";
             return Err(HttpError::new(StatusCode::CONFLICT, "consent_required", message));
         }
@@ -79,16 +89,18 @@ impl Growth {
         let admin = viewer.client.admin();
         let count = admin.describe_topic_metadata(topic).await?.partitions.len();
         let losses = if viewer.is_refresh {
-            Vec::new()
+            Losses::default()
         } else {
-            let growth = TopicChange { partitions: Some(i32::MAX), ..TopicChange::default() };
-            topics::losses(&admin, &[topic.to_owned()], &growth).await?
+            losses_by_growth(viewer, topic).await?
         };
+        let may_add = viewer.may(Operation::Alter, AclResource::Topic(topic));
         let href = links::topic(topic);
         let action = format!("{href}/add-partitions");
         let body = html! {
+            @if !may_add { (form::not_offered()) }
             form #partitions-form .form method="post" action=(action) data-command={ (action) "/command" } {
                 (form::error(error))
+                (question::previewed(&losses))
                 label.field {
                     span { "New number of partitions" }
                     input #partitions-count name="partitions" type="number" min=(count + 1)
@@ -97,14 +109,14 @@ impl Growth {
                 }
                 (ui::notice(Tone::Warn, &ui::prose(&topics::moved_keys_note(topic))))
                 @if !losses.is_empty() {
-                    div #losses { (form::warnings(&losses)) }
+                    div #losses { (form::warnings(&losses.sentences)) }
                     label.check {
                         input #partitions-consent type="checkbox" name="yes" required;
                         "Add the partitions anyway"
                     }
                 }
                 div.buttons {
-                    button #partitions-submit .primary disabled[!viewer.may_change] {
+                    button #partitions-submit .primary disabled[!may_add] {
                         (ui::icon(Icon::Plus)) "Add the partitions"
                     }
                     a.button.quiet href={ (href) "?tab=partitions" } { "Cancel" }

@@ -3,6 +3,7 @@
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Html, html};
 use serde::Deserialize;
+use thalweg_client::access::Operation;
 use thalweg_operations::topics::{self, TopicRequest};
 use thalweg_operations::values;
 
@@ -12,6 +13,7 @@ use crate::pages::command_line::CommandLine;
 use crate::pages::form;
 use crate::pages::ui::{self, Icon, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::rights::AclResource;
 use crate::route::Route;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -98,7 +100,9 @@ impl NewTopic {
     }
 
     fn page(&self, viewer: &Viewer, error: Option<&HttpError>) -> Response {
+        let may_create = viewer.may(Operation::Create, AclResource::AnyTopic);
         let body = html! {
+            @if !may_create { (form::not_offered()) }
             form #create-form .form method="post" action="/new-topic" data-command="/new-topic/command" {
                 (form::error(error))
                 label.field {
@@ -128,7 +132,7 @@ impl NewTopic {
                     small { "One KEY=VALUE on each line; durations and sizes with their units" }
                 }
                 div.buttons {
-                    button #create-submit .primary disabled[!viewer.may_change] {
+                    button #create-submit .primary disabled[!may_create] {
                         (ui::icon(Icon::Plus)) "Create the topic"
                     }
                     a.button.quiet href="/topics" { "Cancel" }

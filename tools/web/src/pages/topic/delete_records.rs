@@ -1,22 +1,26 @@
 //! The page `/topics/T/delete-records`: a GET previews a deletion, and a POST makes it.
 //!
-//! The form carries the previewed offsets themselves, so records that arrive meanwhile stay.
+//! The form carries the previewed offsets themselves, so records that arrive meanwhile stay. It
+//! also carries the identity of the topic to which these offsets belong.
 
 use axum::response::Response;
 use maud::{Html, ToHtml, html};
 use serde::Deserialize;
-use thalweg_client::Offset;
+use thalweg_client::access::Operation;
+use thalweg_client::{Offset, StartAt};
 use thalweg_operations::cluster::FullDisks;
 use thalweg_operations::read::KeepFrom;
-use thalweg_operations::topics::{self, DeletionPreview};
+use thalweg_operations::topics::{self, DeletionPreview, Quantity};
 use thalweg_operations::{Warned, values};
 
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
 use crate::pages::command_line::CommandLine;
 use crate::pages::form::{self, DeletionConfirmation};
+use crate::pages::question;
 use crate::pages::ui::{self, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::rights::AclResource;
 use crate::route::Route;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -39,6 +43,9 @@ struct Confirmed {
     /// Words of the form `partition:offset`.
     starts: String,
     confirm: String,
+    /// The fields of [`Wanted`], for a new preview.
+    before: String,
+    partition: String,
 }
 
 async fn preview(
@@ -46,19 +53,7 @@ async fn preview(
     Path(topic): Path<String>,
     Query(wanted): Query<Wanted>,
 ) -> Response {
-    let preview = wanted.preview(&viewer, &topic).await;
-    let body = html! {
-        (wanted.form(&topic))
-        (form::error(preview.as_ref().err()))
-        @if let Ok(Some(preview)) = &preview {
-            (form::preview("deletion-form", &html! {
-                (confirmation(&viewer, &topic, preview))
-                (table(preview))
-                (wanted.command(&topic).markup(&viewer))
-            }))
-        }
-    };
-    form::with_status(viewer.page(head(&topic), &body), preview.as_ref().err())
+    wanted.page(&viewer, &topic, None).await
 }
 
 async fn delete(
@@ -69,6 +64,12 @@ async fn delete(
     DeletionConfirmation::typed(&confirmed.confirm).check("topic", &topic)?;
     let plan = form::required("starts", &confirmed.starts, parse_starts)?;
     let admin = viewer.client.admin();
+    if let Err(outdated) =
+        question::check(&viewer, &DeletionPreview::of(&admin, &topic, &[]).await?)
+    {
+        let wanted = Wanted { before: confirmed.before, partition: confirmed.partition };
+        return Ok(wanted.page(&viewer, &topic, Some(&outdated)).await);
+    }
     let full_disks = FullDisks::of_topic(&admin, &topic).await;
     let starts = topics::delete_records(&admin, &topic, plan).await?;
     let result =
@@ -91,14 +92,40 @@ fn head(topic: &str) -> PageHead {
     page.crumb(topic, &links::topic(topic))
 }
 
+/// An age needs a unit that has only one meaning, as in the settings of a topic.
+fn parse_position(text: &str) -> Result<StartAt, String> {
+    let KeepFrom(before) = text.parse()?;
+    if let StartAt::Ago(_) = before {
+        Quantity::Duration.parse(text.trim_start_matches('-').trim_end_matches("ago"))?;
+    }
+    Ok(before)
+}
+
 impl Wanted {
+    async fn page(&self, viewer: &Viewer, topic: &str, outdated: Option<&HttpError>) -> Response {
+        let preview = self.preview(viewer, topic).await;
+        let error = preview.as_ref().err().or(outdated);
+        let body = html! {
+            (self.form(topic))
+            (form::error(error))
+            @if let Ok(Some(preview)) = &preview {
+                (form::preview("deletion-form", &html! {
+                    (confirmation(viewer, topic, self, preview))
+                    (table(preview))
+                    (self.command(topic).markup(viewer))
+                }))
+            }
+        };
+        form::with_status(viewer.page(head(topic), &body), error)
+    }
+
     /// `None` until the user has chosen a position.
     async fn preview(
         &self,
         viewer: &Viewer,
         topic: &str,
     ) -> Result<Option<DeletionPreview>, HttpError> {
-        let Some(KeepFrom(before)) = form::optional("position", &self.before, str::parse)? else {
+        let Some(before) = form::optional("Delete before", &self.before, parse_position)? else {
             return Ok(None);
         };
         let admin = viewer.client.admin();
@@ -136,7 +163,7 @@ impl Wanted {
     }
 }
 
-fn confirmation(viewer: &Viewer, topic: &str, preview: &DeletionPreview) -> Html {
+fn confirmation(viewer: &Viewer, topic: &str, wanted: &Wanted, preview: &DeletionPreview) -> Html {
     if preview.records.is_zero() {
         return ui::notice(Tone::Plain, &html! { "There is no record before this position." });
     }
@@ -149,9 +176,12 @@ fn confirmation(viewer: &Viewer, topic: &str, preview: &DeletionPreview) -> Html
             }))
         }
         input type="hidden" name="starts" value=(starts.collect::<Vec<_>>().join(" "));
+        input type="hidden" name="before" value=(wanted.before);
+        input type="hidden" name="partition" value=(wanted.partition);
+        (question::previewed(preview))
     };
-    if !viewer.may_change {
-        return html! { (effect) p.dim { "This console changes nothing. Use the command." } };
+    if !viewer.may(Operation::Delete, AclResource::Topic(topic)) {
+        return html! { (effect) (form::not_offered()) };
     }
     let action = format!("{}/delete-records", links::topic(topic));
     DeletionConfirmation::form_with_button(&action, "Delete the records", topic, &effect)

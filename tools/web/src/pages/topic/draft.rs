@@ -13,7 +13,7 @@ use thalweg_client::ConsumedRecord;
 use thalweg_operations::Failure;
 use thalweg_operations::publish::{Draft, Encoders, SchemaOptions, Spellings, spellings_of_line};
 use thalweg_operations::read::{Encoding, JsonRecord};
-use thalweg_registry_client::DecodedRecord;
+use thalweg_registry_client::{DecodedRecord, VersionName};
 
 use crate::error::HttpError;
 use crate::pages::command_line::CommandLine;
@@ -23,14 +23,14 @@ use crate::pages::form;
 const KEY_ORIGIN: [&str; 2] = ["key_schema", "key_base64"];
 const VALUE_ORIGIN: [&str; 2] = ["value_schema", "value_base64"];
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct DraftFields {
     /// Empty for a record without a key.
     pub(super) key: String,
     pub(super) value: String,
     pub(super) tombstone: bool,
-    /// Lines of `NAME=VALUE`, or of `NAME` for a header without a value.
+    /// Lines of `NAME=VALUE` or `NAME: VALUE`, or of `NAME` for a header without a value.
     pub(super) headers: String,
     pub(super) partition: String,
     /// Of the value, and of the parts that have no encoding of their own.
@@ -127,6 +127,23 @@ impl DraftFields {
         }
     }
 
+    /// The copy with the JSON of its key instead of the bytes.
+    pub(super) fn with_key_json(&self, json: &str, schema: &VersionName) -> Self {
+        Self {
+            key: json.to_owned(),
+            original_key: json.to_owned(),
+            key_encoding: Some(Encoding::Text),
+            key_schema: schema.to_string(),
+            ..self.clone()
+        }
+    }
+
+    /// The same for its value.
+    pub(super) fn with_value_json(&self, json: &str, schema: &VersionName) -> Self {
+        let value_schema = schema.to_string();
+        Self { value: json.to_owned(), encoding: Encoding::Text, value_schema, ..self.clone() }
+    }
+
     /// An empty form that encodes with those of the topic's subjects that exist.
     pub(super) fn with_subjects(subjects: &[String]) -> Self {
         let subject =
@@ -135,6 +152,13 @@ impl DraftFields {
     }
 
     pub(super) fn schemas(&self) -> Result<SchemaOptions, HttpError> {
+        let has_subject =
+            !(self.key_schema.trim().is_empty() && self.value_schema.trim().is_empty());
+        if !has_subject && !self.message.trim().is_empty() {
+            return Err(HttpError::invalid(
+                "a message type needs the value's or the key's subject",
+            ));
+        }
         Ok(SchemaOptions {
             key: form::optional("the key's schema", &self.key_schema, str::parse)?,
             value: form::optional("the value's schema", &self.value_schema, str::parse)?,
@@ -151,7 +175,7 @@ impl DraftFields {
     }
 
     /// Whether publishing these fields would reproduce the key and the headers of `record`. A form
-    /// cannot hold an empty key, nor a header's name with `=` or a control character.
+    /// cannot hold an empty key, nor a header's name with a separator or a control character.
     pub(super) fn is_copy_of(&self, record: &ConsumedRecord) -> bool {
         self.draft().is_ok_and(|draft| {
             let headers =
@@ -225,8 +249,9 @@ impl DraftFields {
             |value: &String| !value.trim().is_empty() && !value.contains(char::is_control);
         if let Some(value) = self.value().filter(|value| is_plain && is_line(value)) {
             let command = command.option("--key", &self.key).input(&value);
-            return form::lines(&self.headers)
-                .fold(command, |it, line| it.option("--header", line));
+            return self.header_pairs().fold(command, |command, (name, value)| {
+                command.option("--header", &format!("{name}={}", value.unwrap_or_default()))
+            });
         }
         command.flag("--format json").input(&self.json().to_string())
     }
@@ -272,7 +297,19 @@ impl DraftFields {
     }
 
     fn header_pairs(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
-        let lines = form::lines(&self.headers);
-        lines.map(|line| line.split_once('=').map_or((line, None), |(name, it)| (name, Some(it))))
+        form::lines(&self.headers).map(header_pair)
+    }
+}
+
+/// Splits a line at its first `=`, or as in HTTP at a colon. Without a space after it, a colon may
+/// belong to a name, as in `app:trace=7`.
+fn header_pair(line: &str) -> (&str, Option<&str>) {
+    match (line.split_once('='), line.split_once(':')) {
+        (Some((name, value)), _) if !name.contains(": ") => (name, Some(value)),
+        (_, Some((name, value))) => {
+            let (name, value) = line.split_once(": ").unwrap_or((name, value));
+            (name, Some(value.trim_start()))
+        }
+        _ => (line, None),
     }
 }

@@ -3,10 +3,12 @@
 use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
+use thalweg_client::access::Operation;
 use thalweg_operations::values;
 
 use crate::pages::ui::{self, Icon, PageHead, Section, Sizes, links};
 use crate::pages::viewer::Viewer;
+use crate::rights::AclResource;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -50,7 +52,7 @@ pub(super) fn frame(viewer: &Viewer, topic: &str, current: Tab, body: &Html) -> 
         }
     };
     let actions = html! {
-        @if viewer.may_change {
+        @if viewer.may(Operation::Write, AclResource::Topic(topic)) {
             a #publish .button href={ (href) "/publish" } data-key="p" data-key-help="Publish a record" {
                 (ui::icon(Icon::Send)) "Publish"
             }

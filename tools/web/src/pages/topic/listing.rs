@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use maud::{Html, html};
+use thalweg_client::access::Operation;
 use thalweg_client::{DescribedTopic, StartAt};
 use thalweg_operations::read::{
     self, Columns, Direction, End, Gap, Positions, ReadRequest, RecordPage, Start,
@@ -12,17 +13,14 @@ use thalweg_operations::remote::is_tiered;
 use thalweg_operations::values;
 
 use super::republish;
-use super::search::SearchForm;
+use super::search::{PARTITIONS_MAX, SearchForm};
 use super::tail::NEWEST_COUNT;
 use super::update::{TableMode, Update, left_out};
 use crate::error::HttpError;
-use crate::pages::ui::{self, Icon, links};
+use crate::pages::ui::{self, Icon, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::pages::{form, record};
-
-/// With more partitions, the user must choose a partition: a page of records reads every partition,
-/// and the link to the next page holds an offset for each.
-const PARTITIONS_MAX: usize = 500;
+use crate::rights::AclResource;
 
 /// After this time the page is shown without its records.
 const READ_TIMEOUT: Duration = Duration::from_secs(8);
@@ -34,6 +32,12 @@ pub(super) async fn tab(
     search: &SearchForm,
     cursor: &str,
 ) -> Html {
+    if !viewer.may_read(&topic.name) {
+        let refusal = html! { "Your user has no right to read the records of this topic." };
+        return html! { div #records-status { (ui::notice(Tone::Plain, &refusal)) } };
+    }
+    // Listing reports an invalid range.
+    let pinned = search.with_pinned_times().unwrap_or_else(|_| search.clone());
     let columns = form::columns(&search.columns);
     let decoder = viewer.decoder.clone();
     let table = record::RecordTable {
@@ -43,7 +47,7 @@ pub(super) async fn tab(
     let update = match columns {
         Err(error) => Update::failed(&error.message),
         Ok(_) if search.q.is_empty() => {
-            let listed = list(viewer, topic, search, cursor, &table).await;
+            let listed = list(viewer, topic, &pinned, cursor, &table).await;
             listed.unwrap_or_else(|error| Update::failed(&error.message))
         }
         Ok(_) => Update::without_rows(TableMode::Newest, html! { "Press Enter to search." }),
@@ -54,11 +58,12 @@ pub(super) async fn tab(
             span.when-paused { (ui::icon(Icon::Play)) } span.when-live { (ui::icon(Icon::Pause)) } "Live"
         }
     };
+    let may_publish = viewer.may(Operation::Write, AclResource::AnyTopic);
     html! {
-        (search.form(viewer, topic, &tail))
+        (search.form(topic, &tail, &pinned.command(&topic.name).markup(viewer)))
         div #records-status role="status" data-state=(update.state.name()) { (update.status) }
-        (table.around(&update.joined_rows(), viewer.may_change))
-        @if viewer.may_change { (republish::bar(&topic.name)) }
+        (table.around(&update.joined_rows(), may_publish))
+        @if may_publish { (republish::bar(&topic.name, topic.id)) }
     }
 }
 
@@ -116,7 +121,7 @@ async fn list(
     if direction == Direction::Older {
         records.reverse();
     }
-    Ok(Update { state: TableMode::Newest, status, rows: table.rows(records).await })
+    Ok(Update::new(TableMode::Newest, status, table.rows(records).await))
 }
 
 fn heading(page: &RecordPage, direction: Direction, is_newest: bool) -> Html {

@@ -1,6 +1,7 @@
 //! The pages of one topic: its records, search, live tail and publishing, and its other tabs.
 
 mod add_partitions;
+mod copy;
 mod create;
 mod delete_records;
 mod draft;

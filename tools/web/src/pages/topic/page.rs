@@ -3,7 +3,8 @@
 use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
-use thalweg_operations::{schemas, trash};
+use thalweg_client::ErrorCode;
+use thalweg_operations::schemas;
 
 use super::frame::{Tab, frame};
 use super::search::SearchForm;
@@ -13,9 +14,9 @@ use super::{
 };
 use crate::error::HttpError;
 use crate::extract::{Path, Query};
-use crate::pages::clients;
 use crate::pages::ui::{self, links};
 use crate::pages::viewer::Viewer;
+use crate::pages::{clients, trash};
 use crate::route::Route;
 
 pub(in crate::pages) fn routes() -> Vec<Route> {
@@ -56,34 +57,40 @@ async fn page(
     Path(name): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
+    trash::or_deleted(&viewer, &name, current_tab(&viewer, &name, query).await).await
+}
+
+async fn current_tab(
+    viewer: &Viewer,
+    name: &str,
+    query: Parameters,
+) -> Result<Response, HttpError> {
     let Parameters { tab, page, q, by, from, until, partition, columns, cursor } = query;
+    let admin = viewer.client.admin();
     if viewer.is_refresh && matches!(tab, Tab::Records | Tab::Settings) {
         // Only the head of these tabs and the state of a mirror are live.
-        let mut mirror = html! {};
-        if let Ok(topic) = viewer.client.admin().describe_topic_metadata(&name).await {
-            mirror = mirror::notice(&viewer, &topic).await;
-        }
-        return Ok(frame(&viewer, &name, tab, &mirror));
+        let mirror = match admin.describe_topic_metadata(name).await {
+            Ok(topic) => mirror::notice(viewer, &topic).await,
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => return Err(error.into()),
+            Err(_) => html! {},
+        };
+        return Ok(frame(viewer, name, tab, &mirror));
     }
-    let admin = viewer.client.admin();
-    let topic = match admin.describe_topic(&name).await {
-        Ok(topic) => topic,
-        Err(error) => return Err(trash::suggest_restore(&admin, &name, error.into()).await.into()),
-    };
+    let topic = admin.describe_topic(name).await?;
     let body = match tab {
         Tab::Records => {
             let search =
                 SearchForm { q, by, from, until, partition, columns, ..SearchForm::default() };
-            let records = listing::tab(&viewer, &topic, &search, &cursor).await;
-            html! { (subjects(&viewer, &name).await) (validation::summary(&topic)) (records) }
+            let records = listing::tab(viewer, &topic, &search, &cursor).await;
+            html! { (subjects(viewer, name).await) (validation::summary(&topic)) (records) }
         }
-        Tab::Partitions => partitions::tab(&viewer, &topic, page).await,
-        Tab::Groups => readers::tab(&viewer, &name, page),
-        Tab::Clients => clients::tab(&viewer, &name, page).await?,
-        Tab::Settings => settings::tab(&viewer, &topic).await,
+        Tab::Partitions => partitions::tab(viewer, &topic, page).await,
+        Tab::Groups => readers::tab(viewer, name, page),
+        Tab::Clients => clients::tab(viewer, name, page).await?,
+        Tab::Settings => settings::tab(viewer, &topic).await,
     };
-    let mirror = mirror::notice(&viewer, &topic).await;
-    Ok(frame(&viewer, &name, tab, &html! { (mirror) (body) }))
+    let mirror = mirror::notice(viewer, &topic).await;
+    Ok(frame(viewer, name, tab, &html! { (mirror) (body) }))
 }
 
 async fn subjects(viewer: &Viewer, topic: &str) -> Html {

@@ -1,6 +1,7 @@
 //! The tab with the partitions of a topic, and its charts.
 
 use maud::{Html, ToHtml, html};
+use thalweg_client::access::Operation;
 use thalweg_client::{BrokerId, DescribedPartition, DescribedTopic};
 use thalweg_operations::monitor::{Metric, Rate};
 use thalweg_operations::remote::{Tiers, is_tiered};
@@ -10,6 +11,7 @@ use thalweg_operations::{topics, values};
 use super::{add_partitions, delete_records};
 use crate::pages::ui::{self, Icon, Paging, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::rights::AclResource;
 use crate::route::Route;
 
 /// The routes of the pages to which this tab leads.
@@ -36,15 +38,20 @@ pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<us
             .records_per_second
     };
     let series = |metric: fn(String) -> Metric| viewer.series(&metric(topic.name.clone()));
+    let may = |operation| !topic.internal && viewer.may(operation, AclResource::Topic(&topic.name));
     let table = html! {
         div.stack {
-            @if viewer.may_change && !topic.internal {
+            @if may(Operation::Alter) || may(Operation::Delete) {
                 div.buttons {
-                    a #add-partitions .button href={ (links::topic(&topic.name)) "/add-partitions" } {
-                        (ui::icon(Icon::Plus)) "Add partitions"
+                    @if may(Operation::Alter) {
+                        a #add-partitions .button href={ (links::topic(&topic.name)) "/add-partitions" } {
+                            (ui::icon(Icon::Plus)) "Add partitions"
+                        }
                     }
-                    a #delete-records .button href={ (links::topic(&topic.name)) "/delete-records" } {
-                        (ui::icon(Icon::Trash)) "Delete records"
+                    @if may(Operation::Delete) {
+                        a #delete-records .button href={ (links::topic(&topic.name)) "/delete-records" } {
+                            (ui::icon(Icon::Trash)) "Delete records"
+                        }
                     }
                 }
             }

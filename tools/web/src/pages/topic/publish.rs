@@ -4,6 +4,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Html, html};
 use serde::Deserialize;
+use thalweg_client::access::Operation;
 use thalweg_client::{Delivered, Isolation};
 use thalweg_operations::publish::{
     Draft, EncoderCache, LineFormat, PlainParts, Publisher, SchemaExample, missed_key,
@@ -12,13 +13,15 @@ use thalweg_operations::publish::{
 use thalweg_operations::read::{self, Encoding, RecordAddress};
 use thalweg_operations::schemas::subjects_of_topic;
 
+use super::copy;
 use super::draft::DraftFields;
 use crate::caller::Caller;
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
-use crate::pages::form;
 use crate::pages::ui::{self, Icon, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::pages::{form, trash};
+use crate::rights::AclResource;
 use crate::route::Route;
 
 /// The names of the refusals that the user can override.
@@ -69,28 +72,25 @@ async fn edit(
     Path(topic): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
+    if let Err(error) = viewer.client.admin().describe_topic_metadata(&topic).await {
+        return trash::or_deleted(&viewer, &topic, Err(error.into())).await;
+    }
+    if viewer.is_refresh {
+        return Ok(viewer.page(head(&topic), &html! {}));
+    }
     let subjects = subjects_of_topic(&viewer.registry(), &topic).await;
     let Some(RecordAddress { partition, offset }) =
         form::optional("copy", &query.copy, str::parse)?
     else {
-        viewer.client.admin().describe_topic(&topic).await?;
         let fields = DraftFields::with_subjects(&subjects);
         let offers = SchemaOffers::find(&caller, subjects, &fields).await;
         return Ok(page(&viewer, &topic, &fields, &offers, &html! {}));
     };
     let isolation = Isolation::ReadUncommitted;
     let record = read::record(&viewer.client, &topic, partition, offset, isolation).await?;
-    let fields =
-        DraftFields::of(&record, &Encoding::Readable.decode(&viewer.decoder, &record).await);
-    let notice = html! {
-        @if !fields.is_copy_of(&record) {
-            (ui::notice(Tone::Warn, &html! {
-                "The copy differs from the record: this form cannot hold its empty key, or the name of one of its headers."
-            }))
-        }
-    };
+    let (fields, warnings) = copy::fields_of(&viewer, &caller, &record).await;
     let offers = SchemaOffers::find(&caller, subjects, &fields).await;
-    Ok(page(&viewer, &topic, &fields, &offers, &notice))
+    Ok(page(&viewer, &topic, &fields, &offers, &form::warnings(&warnings)))
 }
 
 async fn command(
@@ -157,8 +157,7 @@ async fn published(viewer: &Viewer, topic: &str, delivered: &Delivered) -> Respo
             p { a #publish-again href={ (links::topic(topic)) "/publish" } { "Publish another record" } }
         }
     };
-    let head = PageHead::new(Section::Topics, "Publish a record").crumb("Topics", "/topics");
-    viewer.page(head.crumb(topic, &links::topic(topic)), &body)
+    viewer.page(head(topic), &body)
 }
 
 async fn send(
@@ -281,7 +280,9 @@ fn page(
     notice: &Html,
 ) -> Response {
     let href = links::topic(topic);
+    let may_publish = viewer.may(Operation::Write, AclResource::Topic(topic));
     let body = html! {
+        @if !may_publish { (form::not_offered()) }
         form #publish-form .form method="post" action={ (href) "/publish" } data-command={ (href) "/publish/command" } {
             (notice)
             input #publish-original-key type="hidden" name="original_key" value=(fields.original_key);
@@ -307,7 +308,7 @@ fn page(
             (schema_fields(fields, &offers.subjects))
             label.field {
                 span { "Headers" }
-                textarea.mono name="headers" rows="2" spellcheck="false" placeholder="NAME=VALUE on each line" {
+                textarea.mono name="headers" rows="2" spellcheck="false" placeholder="NAME=VALUE or NAME: VALUE on each line" {
                     (form::area_text(&fields.headers))
                 }
             }
@@ -322,13 +323,17 @@ fn page(
                 small { "A record replaces or deletes a key only in the same partition. A copy keeps its partition until you change its key." }
             }
             div.buttons {
-                button #publish-submit .primary disabled[!viewer.may_change] { (ui::icon(Icon::Send)) "Publish" }
+                button #publish-submit .primary disabled[!may_publish] { (ui::icon(Icon::Send)) "Publish" }
                 a.button.quiet href=(href) { "Cancel" }
                 span.dim.wide { kbd { "Ctrl" } " " kbd { "Enter" } " publishes" }
             }
             (fields.command(topic).markup(viewer))
         }
     };
+    viewer.page(head(topic), &body)
+}
+
+fn head(topic: &str) -> PageHead {
     let page = PageHead::new(Section::Topics, "Publish a record").crumb("Topics", "/topics");
-    viewer.page(page.crumb(topic, &href), &body)
+    page.crumb(topic, &links::topic(topic))
 }

@@ -3,6 +3,9 @@
 //! A search that stops early returns a cursor, with which the button "Continue" resumes it. A
 //! *search gap* is a range of offsets that was not searched. The route `/command` returns the
 //! equivalent command line while the user types.
+//!
+//! A search *pins* its range when it starts: it replaces ages by times, and notes the ends of the
+//! partitions. Its later parts, its downloads and its command then cover the same records.
 
 use std::time::Duration;
 
@@ -10,28 +13,35 @@ use axum::response::Response;
 use futures_util::stream;
 use maud::{Html, html};
 use serde::Deserialize;
-use thalweg_client::{DescribedTopic, SearchCursor, StartAt};
+use thalweg_client::{DescribedTopic, Offset, SearchCursor, StartAt, TimestampMs};
+use thalweg_operations::clock::wall_clock;
 use thalweg_operations::export::GUARD_RULE;
-use thalweg_operations::find::{self, FindRequest, FindSummary, Finder, Hit, SearchKey};
+use thalweg_operations::find::{
+    self, FindProgress, FindRequest, FindSummary, Finder, Hit, SearchKey,
+};
 use thalweg_operations::read::{EndBefore, Reason, StartFrom};
 use thalweg_operations::{Failure, values};
+use thalweg_units::timestamp;
 use tokio::time::timeout_at;
 
-use super::update::{TableMode, Update, left_out, respond};
+use super::update::{TableMode, Update, left_out, refusal, respond};
 use crate::caller::Caller;
 use crate::clock;
 use crate::error::HttpError;
 use crate::extract::{Form, Path};
+use crate::link;
 use crate::pages::command_line::CommandLine;
 use crate::pages::ui::{self, Icon, Tone, links};
 use crate::pages::viewer::Viewer;
 use crate::pages::{form, record};
 use crate::prefix::PathPrefix;
 use crate::route::Route;
-use crate::web::Web;
 
 /// The time between two reports of progress, while there are no hits.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
+
+/// With more partitions, an offset for each does not fit into an address.
+pub(super) const PARTITIONS_MAX: usize = 500;
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -94,7 +104,7 @@ impl By {
 }
 
 /// The fields of the form.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct SearchForm {
     pub(super) q: String,
@@ -108,10 +118,94 @@ pub(super) struct SearchForm {
     /// Whether the search has left out records before that cursor, which continuing does not return
     /// to.
     pub(super) skipped: bool,
+    /// The cursor with which the search has started; empty if the ends are not pinned.
+    pub(super) ends: String,
+    /// The moment at which the range was pinned.
+    pub(super) started_ms: Option<i64>,
+    // The totals of the earlier parts of the search.
+    pub(super) hits: u64,
+    pub(super) offsets: u64,
+    pub(super) read_bytes: u64,
+    pub(super) partitions_done: usize,
+}
+
+/// The text of a position, with an age replaced by its time.
+fn pinned_position(text: &str, position: Option<StartAt>) -> String {
+    match position.filter(|it| matches!(it, StartAt::Ago(_))).and_then(StartAt::time) {
+        Some(time) if time.get() >= 0 => timestamp::print(time),
+        _ => text.to_owned(),
+    }
+}
+
+/// The cursor at the present ends of all partitions, or of the chosen one.
+fn ends_of(topic: &DescribedTopic, chosen: Option<i32>) -> String {
+    let searched = topic.partitions.iter();
+    let searched = searched.filter(|log| chosen.is_none_or(|chosen| chosen == log.partition.get()));
+    let ends = searched.map(|log| match log.high_watermark {
+        end if end >= Offset::ZERO => format!("{}:{end}", log.partition),
+        _ => log.partition.to_string(),
+    });
+    let ends: Vec<_> = ends.collect();
+    if ends.is_empty() || ends.len() > PARTITIONS_MAX {
+        return String::new();
+    }
+    format!("{}@{}", ends.join(","), topic.id)
 }
 
 impl SearchForm {
-    fn request(&self, topic: &str) -> Result<FindRequest, HttpError> {
+    /// The form with times instead of ages.
+    pub(super) fn with_pinned_times(&self) -> Result<Self, HttpError> {
+        let (from, until) = self.range()?;
+        Ok(Self {
+            from: pinned_position(&self.from, from),
+            until: pinned_position(&self.until, until),
+            ..self.clone()
+        })
+    }
+
+    /// The first part of a search, with its whole range pinned.
+    async fn pinned(&self, viewer: &Viewer, topic: &str) -> Result<Self, HttpError> {
+        let form = self.with_pinned_times()?;
+        let partition = form::partition(&self.partition)?;
+        let ends = ends_of(&viewer.client.admin().describe_topic(topic).await?, partition);
+        Ok(Self { resume: ends.clone(), ends, started_ms: Some(wall_clock().get()), ..form })
+    }
+
+    /// Adds the earlier parts of the search to the progress of its present part.
+    const fn totals(&self, part: FindProgress) -> FindProgress {
+        FindProgress {
+            hits: part.hits.saturating_add(self.hits),
+            partitions: part.partitions.saturating_add(self.partitions_done),
+            partitions_done: part.partitions_done.saturating_add(self.partitions_done),
+            offsets_searched: part.offsets_searched.saturating_add(self.offsets),
+            read_bytes: part.read_bytes.saturating_add(self.read_bytes),
+        }
+    }
+
+    /// The fields that the script sends in addition to the cursor, as a query.
+    fn continuation(&self, totals: FindProgress, has_skipped: bool) -> String {
+        link::with_query(
+            "",
+            &[
+                ("from", &self.from),
+                ("until", &self.until),
+                ("ends", &self.ends),
+                ("started_ms", &self.started_ms.map_or_default(|ms| ms.to_string())),
+                ("skipped", &has_skipped.to_string()),
+                ("hits", &totals.hits.to_string()),
+                ("offsets", &totals.offsets_searched.to_string()),
+                ("read_bytes", &totals.read_bytes.to_string()),
+                ("partitions_done", &totals.partitions_done.to_string()),
+            ],
+        )
+    }
+
+    /// The condition in words.
+    pub(super) fn condition(&self) -> Html {
+        html! { (self.by.label()) " " code { (ui::name(&self.q)) } }
+    }
+
+    pub(super) fn request(&self, topic: &str) -> Result<FindRequest, HttpError> {
         if self.q.is_empty() {
             return Err(HttpError::invalid("type a key or another text to search for"));
         }
@@ -139,12 +233,12 @@ impl SearchForm {
     }
 
     pub(super) fn range(&self) -> Result<(Option<StartAt>, Option<StartAt>), HttpError> {
-        let from = form::optional("from", &self.from, str::parse)?;
-        let until = form::optional("until", &self.until, str::parse)?;
+        let from = form::optional("From", &self.from, str::parse)?;
+        let until = form::optional("Until", &self.until, str::parse)?;
         Ok((from.map(|StartFrom(start)| start), until.map(|EndBefore(end)| end)))
     }
 
-    fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
+    pub(super) fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
         let from = self.from.trim();
         let until = self.until.trim();
         let columns = self.columns.trim();
@@ -158,6 +252,7 @@ impl SearchForm {
             .option("--from", from)
             .option("--until", until)
             .option("--partition", self.partition.trim())
+            .option("--resume", &self.ends)
             .option("--format", if columns.is_empty() { "" } else { "csv" })
             .option("--columns", columns)
     }
@@ -178,6 +273,8 @@ impl SearchForm {
                     ("from", self.from.trim()),
                     ("until", self.until.trim()),
                     ("partition", self.partition.trim()),
+                    ("resume", &self.ends),
+                    ("newest_first", if is_search { "true" } else { "" }),
                     ("columns", columns),
                     ("encoding", if format == "csv" { "readable" } else { "" }),
                     // A browser discards a failed transfer, and with it the line that says why.
@@ -188,7 +285,8 @@ impl SearchForm {
         };
         html! {
             span.downloads {
-                (ui::icon(Icon::Download)) @if is_search { "All hits, newest first, as" } @else { "The whole range as" }
+                (ui::icon(Icon::Download)) @if is_search { "All hits, newest first," } @else { "The whole range," }
+                @if self.ends.is_empty() && self.until.trim().is_empty() { " with later records," } " as"
                 @for (format, label, title, columns) in [
                     ("jsonl", "JSON Lines", "Keeps every byte, and can be published again".to_owned(), ""),
                     ("json-object", "JSON objects", "Each value is a JSON object, for analysis".to_owned(), ""),
@@ -207,7 +305,7 @@ impl SearchForm {
     }
 
     /// `buttons` follow the fields.
-    pub(super) fn form(&self, viewer: &Viewer, topic: &DescribedTopic, buttons: &Html) -> Html {
+    pub(super) fn form(&self, topic: &DescribedTopic, buttons: &Html, command: &Html) -> Html {
         let href = links::topic(&topic.name);
         let bound = "A time (2018-02-01T12:30:00Z), how long ago (1h), or an offset";
         html! {
@@ -232,7 +330,7 @@ impl SearchForm {
                     button #search-submit .primary { "Search" }
                     (buttons)
                 }
-                (self.command(&topic.name).markup(viewer))
+                (command)
             }
         }
     }
@@ -247,29 +345,28 @@ async fn command(
 }
 
 async fn search(
-    web: Web,
+    viewer: Viewer,
     caller: Caller,
     prefix: PathPrefix,
     Path(topic): Path<String>,
     Form(search): Form<SearchForm>,
-) -> Result<Response, HttpError> {
-    let request = FindRequest { decoder: web.decoder(&caller), ..search.request(&topic)? };
-    let table = record::RecordTable {
-        decoder: web.decoder(&caller),
-        columns: form::columns(&search.columns)?,
+) -> Response {
+    let interruption = caller.interruption(viewer.web.stopping());
+    let running = match Running::start(viewer, &caller, topic, search).await {
+        Ok(running) => running,
+        Err(error) => return refusal(&error),
     };
-    let finder = Finder::start(&caller.own_client()?, &request).await?;
-    let running = Running { topic, search, finder, table };
     let updates = stream::unfold(Some(running), |running| async move {
         let mut running = running?;
         let update = running.next().await.unwrap_or_else(Update::from);
         let running = (!update.is_last()).then_some(running);
         Some((update, running))
     });
-    Ok(respond(caller.interruption(web.stopping()), prefix, updates))
+    respond(interruption, prefix, updates)
 }
 
 struct Running {
+    viewer: Viewer,
     topic: String,
     search: SearchForm,
     finder: Finder,
@@ -277,25 +374,50 @@ struct Running {
 }
 
 impl Running {
+    async fn start(
+        viewer: Viewer,
+        caller: &Caller,
+        topic: String,
+        mut search: SearchForm,
+    ) -> Result<Self, HttpError> {
+        if search.resume.is_empty() {
+            search = search.pinned(&viewer, &topic).await?;
+        }
+        let decoder = viewer.decoder.clone();
+        let request = FindRequest { decoder: decoder.clone(), ..search.request(&topic)? };
+        let table = record::RecordTable { decoder, columns: form::columns(&search.columns)? };
+        let finder = Finder::start(&caller.own_client()?, &request).await?;
+        Ok(Self { viewer, topic, search, finder, table })
+    }
+
+    /// On a terminal, the command would stop at its default number of hits.
+    fn command(&self) -> Html {
+        let hits = self.search.totals(self.finder.progress()).hits;
+        let needs_count = hits >= FindRequest::new(&self.topic).hits_max;
+        let count = if needs_count { hits.to_string() } else { String::new() };
+        self.search.command(&self.topic).option("--count", &count).markup(&self.viewer)
+    }
+
     async fn next(&mut self) -> Result<Update, Failure> {
         let deadline = clock::now() + PROGRESS_INTERVAL;
         let mut rows = Vec::new();
         while rows.is_empty() && clock::now() < deadline {
             let Ok(step) = timeout_at(deadline, self.finder.next()).await else { break };
             let Some(hits) = step? else {
-                return Ok(result(&self.topic, &self.search, &self.finder.summary()));
+                let end = result(&self.topic, &self.search, &self.finder.summary());
+                return Ok(Update { command: Some(self.command()), ..end });
             };
             for Hit { record, groups, .. } in &hits {
                 rows.push(self.table.row(record, groups.as_deref()).await);
             }
         }
-        let progress = self.finder.progress();
+        let progress = self.search.totals(self.finder.progress());
         let status = html! {
             progress value=(progress.partitions_done) max=(progress.partitions) {}
             " Searching: " (progress.to_string()) " "
             button #search-stop .quiet type="button" { "Stop" }
         };
-        Ok(Update { state: TableMode::Searching, status, rows })
+        Ok(Update::new(TableMode::Searching, status, rows))
     }
 }
 
@@ -303,6 +425,7 @@ impl Running {
 /// continued search, so the verdict also covers the records that were `skipped` then.
 fn result(topic: &str, search: &SearchForm, summary: &FindSummary) -> Update {
     let skipped = search.skipped;
+    let totals = search.totals(summary.progress);
     let is_skipped_for_good =
         |reason| matches!(reason, Reason::Damaged | Reason::Deleted | Reason::OpenTransaction);
     let has_skipped = skipped
@@ -314,19 +437,20 @@ fn result(topic: &str, search: &SearchForm, summary: &FindSummary) -> Update {
         (TableMode::Incomplete, ui::badge(Tone::Warn, "Incomplete"))
     };
     let status = html! {
-        (badge) " " (summary.progress.to_string())
+        (badge) " " (totals.to_string())
         @if summary.gaps.iter().any(|gap| gap.reason == Reason::Limit) { "; the search has stopped at its limit" }
+        @if let Some(ms) = search.started_ms { span { "as of " (ui::time(TimestampMs::new(ms))) } }
         @if let Some(cursor) = &summary.cursor {
-            " " button #search-more type="button" data-cursor=(cursor) data-skipped=(has_skipped.to_string()) { "Continue" }
+            " " button #search-more type="button" data-cursor=(cursor) data-fields=(search.continuation(totals, has_skipped)) { "Continue" }
         }
-        @if summary.progress.hits > 0 || !search.resume.is_empty() { (search.downloads(topic)) }
+        @if totals.hits > 0 { (search.downloads(topic)) }
         @if skipped {
             (ui::notice(Tone::Warn, &html! {
                 "An earlier part of this search has left out records, which may be further hits."
             }))
         }
         (left_out(&summary.omissions(topic)))
-        @for hint in &summary.hints { (ui::notice(Tone::Plain, &html! { (ui::name(&ui::capitalised(hint))) })) }
+        @for hint in summary.hints.iter().filter(|_| totals.hits == 0) { (ui::notice(Tone::Plain, &html! { (ui::name(&ui::capitalised(hint))) })) }
         @if let Some(error) = &summary.groups_error {
             (ui::notice(Tone::Warn, &html! { "Groups may be missing: " (ui::prose(error)) }))
         }

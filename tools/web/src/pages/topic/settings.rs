@@ -5,10 +5,14 @@ use std::time::Duration;
 use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
+use thalweg_client::access::Operation;
 use thalweg_client::{ConfigSource, DescribedTopic, TopicLimits};
 use thalweg_operations::sorting::sort_by_key;
-use thalweg_operations::topics::{self, DeletionOptions, RecordCount, SettingSources, TopicChange};
+use thalweg_operations::topics::{
+    self, DeletionOptions, Losses, SettingSources, TopicChange, TopicDeletionPreview,
+};
 use thalweg_operations::{Warned, values};
+use tokio::time::timeout;
 
 use super::frame::{Tab, frame};
 use super::validation;
@@ -16,8 +20,10 @@ use crate::error::HttpError;
 use crate::extract::{Form, Path};
 use crate::pages::command_line::CommandLine;
 use crate::pages::form::{self, ChangeNotice, DeletionConfirmation};
+use crate::pages::question;
 use crate::pages::ui::{self, PageHead, Section, SettingRow, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::rights::AclResource;
 use crate::route::Route;
 
 /// The settings that people look for most. They follow those that the topic sets itself.
@@ -71,11 +77,17 @@ async fn alter(
     Path(name): Path<String>,
     Form(setting): Form<Setting>,
 ) -> Result<Response, HttpError> {
-    let report = match setting.unconfirmed_losses(&viewer, &name).await {
-        Ok(losses) if losses.is_empty() => setting.apply(&viewer, &name).await,
+    let report = match setting.losses(&viewer, &name).await {
         Ok(losses) => {
-            let question = setting.question(&viewer, &name, &losses);
-            return Ok(frame(&viewer, &name, Tab::Settings, &question));
+            let outdated = question::check(&viewer, &losses).err();
+            if outdated.is_some() || (setting.confirm.is_none() && !losses.is_empty()) {
+                let question = html! {
+                    (form::error(outdated.as_ref())) (setting.question(&viewer, &name, &losses))
+                };
+                let page = frame(&viewer, &name, Tab::Settings, &question);
+                return Ok(form::with_status(page, outdated.as_ref()));
+            }
+            setting.apply(&viewer, &name).await
         }
         Err(error) => Err(error),
     };
@@ -91,6 +103,14 @@ async fn delete(
 ) -> Result<Response, HttpError> {
     confirmation.check("topic", &topic)?;
     let admin = viewer.client.admin();
+    let preview = deletion_preview(&viewer, &admin.describe_topic(&topic).await?).await;
+    if let Err(outdated) = question::check(&viewer, &preview) {
+        let body = html! { (form::error(Some(&outdated))) (deletion_form(&viewer, &preview)) };
+        return Ok(form::with_status(
+            frame(&viewer, &topic, Tab::Settings, &body),
+            Some(&outdated),
+        ));
+    }
     let deletion = topics::delete(&admin, &topic, DeletionOptions::default()).await?;
     viewer.resample().await;
     let result = format!("The topic is deleted. {}", deletion.outlook());
@@ -126,8 +146,9 @@ async fn body(
     let mut rows: Vec<_> = rows.collect();
     let rank = |key| COMMON.iter().position(|it| *it == key).unwrap_or(COMMON.len());
     sort_by_key(&mut rows, |row| (!row.is_changed, rank(row.key)));
-    let may_change = viewer.may_change && !topic.internal;
-    let deletion = if may_change { Some(deletion_form(viewer, topic).await) } else { None };
+    let may = |operation| !topic.internal && viewer.may(operation, AclResource::Topic(&topic.name));
+    let deletion =
+        if may(Operation::Delete) { Some(deletion_section(viewer, topic).await) } else { None };
     let (common, others): (Vec<_>, Vec<_>) =
         rows.into_iter().partition(|row| row.is_changed || COMMON.contains(&row.key));
     let tables = html! {
@@ -141,7 +162,7 @@ async fn body(
     };
     html! {
         (form::report(report))
-        @if may_change { (ui::section("Change a setting", &html! {}, &setting.form(viewer, topic))) }
+        @if may(Operation::AlterConfigs) { (ui::section("Change a setting", &html! {}, &setting.form(viewer, topic))) }
         (ui::section("Settings", &html! {}, &tables))
         (limits_section(&limits))
         (validation)
@@ -167,7 +188,7 @@ fn limits_section(limits: &TopicLimits) -> Html {
 }
 
 /// For a protected topic, the remedy takes the place of the form.
-async fn deletion_form(viewer: &Viewer, topic: &DescribedTopic) -> Html {
+async fn deletion_section(viewer: &Viewer, topic: &DescribedTopic) -> Html {
     if topics::has_protection(topic) {
         return html! {
             p #protection {
@@ -176,22 +197,30 @@ async fn deletion_form(viewer: &Viewer, topic: &DescribedTopic) -> Html {
             }
         };
     }
-    let outlook = deletion_outlook(viewer, topic).await;
-    let effect = html! {
-        p { "This deletes the topic with " (RecordCount::of(topic)) ". " (outlook.unwrap_or_default()) }
-        (CommandLine::new("topic delete", &topic.name).markup(viewer))
-    };
-    let action = format!("{}/delete", links::topic(&topic.name));
-    DeletionConfirmation::form(&action, "topic", &topic.name, &effect)
+    deletion_form(viewer, &deletion_preview(viewer, topic).await)
 }
 
-/// Says whether a deletion could be undone. `None` if the viewer may not describe the cluster.
-async fn deletion_outlook(viewer: &Viewer, topic: &DescribedTopic) -> Option<String> {
-    if viewer.snapshot.refusal.is_some() {
-        return None;
-    }
+fn deletion_form(viewer: &Viewer, preview: &TopicDeletionPreview) -> Html {
+    let TopicDeletionPreview { topic, records, outlook, .. } = preview;
+    let effect = html! {
+        p { "This deletes the topic with " (records) ". " (outlook) }
+        (question::previewed(preview))
+        (CommandLine::new("topic delete", topic).markup(viewer))
+    };
+    let action = format!("{}/delete", links::topic(topic));
+    DeletionConfirmation::form(&action, "topic", topic, &effect)
+}
+
+/// It has no outlook if the viewer may not describe the cluster.
+async fn deletion_preview(viewer: &Viewer, topic: &DescribedTopic) -> TopicDeletionPreview {
     let admin = viewer.client.admin();
-    tokio::time::timeout(OUTLOOK_WAIT_MAX, topics::deletion_outlook(&admin, topic)).await.ok()?
+    if viewer.snapshot.refusal.is_none()
+        && let Ok(Some(preview)) =
+            timeout(OUTLOOK_WAIT_MAX, TopicDeletionPreview::estimated(&admin, topic)).await
+    {
+        return preview;
+    }
+    TopicDeletionPreview::of(topic)
 }
 
 impl Setting {
@@ -209,15 +238,10 @@ impl Setting {
         })
     }
 
-    /// The deletions to which the user has yet to agree. Nobody is asked about a change that the
-    /// brokers would refuse.
-    async fn unconfirmed_losses(
-        &self,
-        viewer: &Viewer,
-        topic: &str,
-    ) -> Result<Vec<String>, HttpError> {
+    /// Fails if the brokers would refuse the change, so that nobody is asked about it.
+    async fn losses(&self, viewer: &Viewer, topic: &str) -> Result<Losses, HttpError> {
         if let Some(typed) = &self.confirm {
-            return DeletionConfirmation::typed(typed).check("topic", topic).map(|()| Vec::new());
+            DeletionConfirmation::typed(typed).check("topic", topic)?;
         }
         let admin = viewer.client.admin();
         let trial = TopicChange { validate: true, ..self.change()? };
@@ -230,15 +254,20 @@ impl Setting {
         Ok(form::reported(altered, |_| format!("`{}` is changed.", self.key)))
     }
 
-    fn question(&self, viewer: &Viewer, topic: &str, losses: &[String]) -> Html {
+    fn question(&self, viewer: &Viewer, topic: &str, losses: &Losses) -> Html {
         let href = links::topic(topic);
         let value = Some(self.value.trim()).filter(|it| !it.is_empty()).unwrap_or("its default");
         let effect = html! {
             div #losses { (ui::notice(Tone::Warn, &html! {
                 p { "Nothing is changed yet. If " code { (self.key) } " is set to " b { (ui::name(value)) } ":" }
-                ul { @for loss in losses { li { (loss) } } }
-                p { "Deleted records cannot be restored." }
+                @if losses.is_empty() {
+                    p { "The topic loses no record now." }
+                } @else {
+                    ul { @for loss in &losses.sentences { li { (loss) } } }
+                    p { "Deleted records cannot be restored." }
+                }
             })) }
+            (question::previewed(losses))
             input type="hidden" name="key" value=(self.key);
             input type="hidden" name="value" value=(self.value);
             (self.command(topic).markup(viewer))

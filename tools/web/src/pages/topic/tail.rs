@@ -2,6 +2,8 @@
 //!
 //! A token bucket limits the rows: time adds to the *allowance*, and each row takes from it. Beyond
 //! the allowance, an update keeps its newest records and counts the others as skipped.
+//!
+//! With a condition in the search form, the tail shows and counts only the records that meet it.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -9,22 +11,23 @@ use std::time::Duration;
 use axum::response::Response;
 use futures_util::{StreamExt, stream};
 use maud::{Html, html};
-use serde::Deserialize;
 use thalweg_client::{Client, ConsumeError, ConsumedRecord};
-use thalweg_operations::read::{self, End, Gap, RangeReader, ReadRequest, Start};
+use thalweg_operations::find::{FindRequest, NewestFirst, RecordMatcher};
+use thalweg_operations::read::{self, End, Gap, Positions, RangeReader, ReadRequest, Start};
 use thalweg_operations::{Failure, values};
 use tokio::time::{sleep_until, timeout, timeout_at};
 
-use super::update::{SILENCE_MAX, TableMode, Update, left_out, respond};
+use super::search::SearchForm;
+use super::update::{SILENCE_MAX, TableMode, Update, left_out, refusal, respond};
 use crate::caller::Caller;
 use crate::clock;
 use crate::error::HttpError;
 use crate::extract::{Path, Query};
 use crate::pages::ui::{self, Tone};
+use crate::pages::viewer::Viewer;
 use crate::pages::{form, record};
 use crate::prefix::PathPrefix;
 use crate::route::Route;
-use crate::web::Web;
 
 /// The number of records that the table begins with.
 pub(super) const NEWEST_COUNT: usize = 50;
@@ -45,15 +48,11 @@ const READ_BYTES_MAX: usize = 512 * 1024;
 /// The cost of a record beyond its value, so that empty records count, too.
 const RECORD_OVERHEAD_BYTES: usize = 256;
 
+/// The most bytes that the brokers search for the first rows of a tail with a condition.
+const SEARCHED_BYTES_MAX: u64 = 64 * 1024 * 1024;
+
 pub(super) fn routes() -> Vec<Route> {
     vec![Route::get("/topics/{topic}/tail", follow)]
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Parameters {
-    partition: String,
-    columns: String,
 }
 
 /// The rows of records that are given oldest first.
@@ -62,32 +61,36 @@ async fn rows(table: &record::RecordTable, records: &[ConsumedRecord]) -> Vec<Ht
 }
 
 async fn follow(
-    web: Web,
+    viewer: Viewer,
     caller: Caller,
     prefix: PathPrefix,
     Path(topic): Path<String>,
-    Query(query): Query<Parameters>,
-) -> Result<Response, HttpError> {
-    let client = caller.own_client()?;
-    let decoder = web.decoder(&caller);
-    let table = record::RecordTable { decoder, columns: form::columns(&query.columns)? };
-    let request =
-        ReadRequest { partition: form::partition(&query.partition)?, ..web.read_request(&topic) };
-    let newest = read::newest(&client, &request, NEWEST_COUNT).await?;
-    let request = ReadRequest { start: Start::Resume(newest.ends), end: End::Never, ..request };
-    let reader = RangeReader::open(&client, &request).await?;
-    let rows = rows(&table, &newest.records).await;
-    let tail = Tail { client, table, request, reader, count: RowLimiter::default() };
-    let status =
-        html! { (tail.count.status()) (left_out(&Gap::describe_all(&topic, &newest.gaps))) };
-    let first = Update { state: TableMode::Live, status, rows };
+    Query(search): Query<SearchForm>,
+) -> Response {
+    let (tail, first) = match Tail::start(&viewer, &caller, &topic, &search).await {
+        Ok(started) => started,
+        Err(error) => return refusal(&error),
+    };
     let later = stream::unfold(Some(tail), |tail| async move {
         let mut tail = tail?;
         let update = tail.next().await.unwrap_or_else(Update::from);
         let tail = (!update.is_last()).then_some(tail);
         Some((update, tail))
     });
-    Ok(respond(caller.interruption(web.stopping()), prefix, stream::iter([first]).chain(later)))
+    respond(caller.interruption(viewer.web.stopping()), prefix, stream::iter([first]).chain(later))
+}
+
+/// The newest hits below the `ends` at which the tail starts, oldest first.
+async fn newest_hits(
+    client: &Client,
+    conditions: FindRequest,
+    limits: &ReadRequest,
+    ends: &Positions,
+) -> Result<Vec<ConsumedRecord>, Failure> {
+    let resume = ends.to_string().parse().ok();
+    let request = FindRequest { resume, bytes_max: SEARCHED_BYTES_MAX, ..conditions };
+    let hits = NewestFirst::start(client, &request, limits).await?.next().await?;
+    Ok(hits.unwrap_or_default().into_iter().take(NEWEST_COUNT).rev().map(|it| it.record).collect())
 }
 
 struct Tail {
@@ -96,9 +99,61 @@ struct Tail {
     request: ReadRequest,
     reader: RangeReader,
     count: RowLimiter,
+    /// The condition, with its words.
+    condition: Option<(RecordMatcher, Html)>,
 }
 
 impl Tail {
+    /// Also returns the first update.
+    async fn start(
+        viewer: &Viewer,
+        caller: &Caller,
+        topic: &str,
+        search: &SearchForm,
+    ) -> Result<(Self, Update), HttpError> {
+        let client = caller.own_client()?;
+        let decoder = viewer.decoder.clone();
+        let table = record::RecordTable { decoder, columns: form::columns(&search.columns)? };
+        let partition = form::partition(&search.partition)?;
+        let request = ReadRequest { partition, ..viewer.web.read_request(topic) };
+        let mut newest = read::newest(&client, &request, NEWEST_COUNT).await?;
+        let mut command = search.command(topic);
+        let mut condition = None;
+        if search.q.is_empty() {
+            command = command.flag("--follow");
+        } else {
+            let find = FindRequest { decoder: viewer.decoder.clone(), ..search.request(topic)? };
+            condition = Some((RecordMatcher::new(&find).await, search.condition()));
+            newest.records = newest_hits(&client, find, &request, &newest.ends).await?;
+        }
+        let request = ReadRequest { start: Start::Resume(newest.ends), end: End::Never, ..request };
+        let reader = RangeReader::open(&client, &request).await?;
+        let rows = rows(&table, &newest.records).await;
+        let tail = Self { client, table, request, reader, count: RowLimiter::default(), condition };
+        let status = html! { (tail.status()) (left_out(&Gap::describe_all(topic, &newest.gaps))) };
+        let command = Some(command.markup(viewer));
+        Ok((tail, Update { state: TableMode::Live, status, rows, command }))
+    }
+
+    async fn is_wanted(&mut self, record: &ConsumedRecord) -> bool {
+        match &mut self.condition {
+            Some((matcher, _)) => matcher.matches(record).await,
+            None => true,
+        }
+    }
+
+    fn status(&self) -> Html {
+        let Some((matcher, words)) = &self.condition else {
+            return self.count.status("new record");
+        };
+        html! {
+            (self.count.status("new hit")) span { "for " (words) }
+            @if let undecoded @ 1.. = matcher.undecoded() {
+                (left_out(&[format!("{} could not be decoded", values::count(undecoded, "record"))]))
+            }
+        }
+    }
+
     async fn next(&mut self) -> Result<Update, Failure> {
         let waiting_since = clock::now();
         let mut next = timeout(SILENCE_MAX, self.reader.next()).await.ok().flatten();
@@ -112,12 +167,14 @@ impl Tail {
                 Err(error @ ConsumeError::Unreachable { .. }) => {
                     let status = ui::notice(Tone::Warn, &ui::prose(&error.to_string()));
                     let rows = rows(&self.table, kept.make_contiguous()).await;
-                    return Ok(Update { state: TableMode::Live, status, rows });
+                    return Ok(Update::new(TableMode::Live, status, rows));
                 }
                 other => other?,
             };
-            bytes += RECORD_OVERHEAD_BYTES + record.value.as_deref().map_or(0, <[u8]>::len);
-            self.count.keep(&mut kept, record);
+            if self.is_wanted(&record).await {
+                bytes += RECORD_OVERHEAD_BYTES + record.value.as_deref().map_or(0, <[u8]>::len);
+                self.count.keep(&mut kept, record);
+            }
             tokio::task::coop::consume_budget().await;
             if bytes > READ_BYTES_MAX && self.count.skipped > skipped_before {
                 kept = self.jump_to_end(kept.len()).await?.into();
@@ -127,16 +184,22 @@ impl Tail {
             }
         }
         let rows = rows(&self.table, kept.make_contiguous()).await;
-        Ok(Update { state: TableMode::Live, status: self.count.status(), rows })
+        Ok(Update::new(TableMode::Live, self.status(), rows))
     }
 
-    /// Returns the `count` records before the new position.
+    /// Returns the wanted records among the `count` records before the new position.
     async fn jump_to_end(&mut self, count: usize) -> Result<Vec<ConsumedRecord>, Failure> {
         let newest = read::newest(&self.client, &self.request, count).await?;
         self.request.start = Start::Resume(newest.ends);
         self.reader = RangeReader::open(&self.client, &self.request).await?;
         self.count.has_jumped = true;
-        Ok(newest.records)
+        let mut wanted = Vec::new();
+        for record in newest.records {
+            if self.is_wanted(&record).await {
+                wanted.push(record);
+            }
+        }
+        Ok(wanted)
     }
 }
 
@@ -176,10 +239,10 @@ impl RowLimiter {
         }
     }
 
-    fn status(&self) -> Html {
+    fn status(&self, noun: &str) -> Html {
         let bound = if self.has_jumped { "at least " } else { "" };
         html! {
-            (ui::badge(Tone::Good, "Live")) " " (bound) (values::count(self.received, "new record"))
+            (ui::badge(Tone::Good, "Live")) " " (bound) (values::count(self.received, noun))
             @if self.skipped > 0 {
                 ", of which " (bound) (values::grouped(self.skipped)) " are skipped: the tail shows 50 a second"
             }

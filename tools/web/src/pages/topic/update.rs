@@ -6,6 +6,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use axum::Json;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt, stream};
@@ -51,11 +52,17 @@ pub(super) struct Update {
     pub(super) state: TableMode,
     pub(super) status: Html,
     pub(super) rows: Vec<Html>,
+    /// The command for the rows, if it is no longer that of the form.
+    pub(super) command: Option<Html>,
 }
 
 impl Update {
+    pub(super) const fn new(state: TableMode, status: Html, rows: Vec<Html>) -> Self {
+        Self { state, status, rows, command: None }
+    }
+
     pub(super) const fn without_rows(state: TableMode, status: Html) -> Self {
-        Self { state, status, rows: Vec::new() }
+        Self::new(state, status, Vec::new())
     }
 
     pub(super) fn failed(message: &str) -> Self {
@@ -89,6 +96,11 @@ pub(super) fn left_out(parts: &[String]) -> Html {
     }
 }
 
+/// The response instead of a stream. An error of the HTTP API would name its requests.
+pub(super) fn refusal(error: &HttpError) -> Response {
+    (error.status, Json(json!({ "message": error.message }))).into_response()
+}
+
 pub(super) fn respond(
     interruption: Interruption,
     prefix: PathPrefix,
@@ -105,7 +117,8 @@ pub(super) fn respond(
         let state = update.state.name();
         let rows = prefix.add_to_links(update.joined_rows().into_string());
         let status = prefix.add_to_links(update.status.into_string());
-        let line = json!({ "state": state, "status": status, "rows": rows });
+        let command = update.command.map(Html::into_string);
+        let line = json!({ "state": state, "status": status, "rows": rows, "command": command });
         Ok::<_, Infallible>(format!("{line}\n"))
     });
     // The second header keeps nginx from collecting the stream.
