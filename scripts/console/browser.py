@@ -96,6 +96,8 @@ class Browser:
         self.problems: list[str] = []
         # The path of a proxy, which `path` leaves out.
         self.prefix = ""
+        # Counted while the domain `Network` is enabled.
+        self.posted_forms = 0
         self._commands, self._replies = process.stdin, process.stdout.fileno()
         self._received = b""
         self._last_id = 0
@@ -136,6 +138,10 @@ class Browser:
     def _note(self, event: str | None, params: Any) -> None:
         if event == "Page.loadEventFired":
             self._loads += 1
+        elif event == "Page.frameNavigated" and params["type"] == "BackForwardCacheRestore":
+            self._loads += 1
+        elif event == "Network.requestWillBeSent" and params.get("type") == "Document":
+            self.posted_forms += params["request"]["method"] == "POST"
         elif event == "Runtime.exceptionThrown":
             details = params["exceptionDetails"]
             text = details.get("exception", {}).get("description", details["text"])
@@ -184,6 +190,12 @@ class Browser:
             if error := self.call("Page.navigate", url=url).get("errorText"):
                 if error != "net::ERR_HTTP_RESPONSE_CODE_FAILURE":
                     raise Failure(f"cannot open {url}: {error}")
+
+    def back(self) -> None:
+        history = self.call("Page.getNavigationHistory")
+        previous = history["entries"][history["currentIndex"] - 1]
+        with self.loading():
+            self.call("Page.navigateToHistoryEntry", entryId=previous["id"])
 
     def path(self) -> str:
         return str(self.evaluate("() => location.pathname + location.search")).removeprefix(

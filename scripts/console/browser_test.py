@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Uses the console of three brokers in Chromium: without a login, and with TLS and a login.
 
-Then checks the layout and the accessibility of each page of the demo.
+Then sends every form repeatedly, and checks the layout and the accessibility of each page of the
+demo.
 
 Any script error, violation of the content security policy or unexpected status fails the test.
 THALWEG names the program. A failure leaves a picture of the page in target/browser-test.
@@ -17,6 +18,7 @@ import administration
 import checks
 from browser import Browser, Failure, chromium
 from cluster import cluster
+from every_form import AUDIT_FILE, every_form_acts_once
 from forms import FORM_CHECKS
 from layout import DEMO_CHECKS
 from provider import log_in_at_a_provider
@@ -62,9 +64,10 @@ WITHOUT_LOGIN: list[Step] = [
     checks.create_and_delete_a_topic,
     *administration.TOPICS_AND_BROKERS,
     checks.pages_fit_three_widths,
+    checks.page_without_figures_updates_the_health,
     checks.foreign_page_reads_and_changes_nothing,
     checks.open_page_notices_a_killed_broker,
-    administration.sidebar_notices_the_end_of_its_broker,
+    checks.page_notices_the_end_of_its_broker,
 ]
 
 
@@ -98,6 +101,16 @@ def run(browser: Browser, steps: list[Step], secure: bool) -> bool:
         return all(passed)
 
 
+def run_every_form(browser: Browser) -> bool:
+    with cluster() as running:
+        # With a certificate that it does not trust, Chromium would load all scripts for each page.
+        running.start_broker_without_tls(f"audit.file={AUDIT_FILE}")
+        scene = Scene(browser, running, running.console())
+        passed = perform(scene, every_form_acts_once, "every form acts once")
+        browser.open("about:blank")
+        return passed
+
+
 def run_demo(browser: Browser) -> bool:
     with cluster() as running:
         demo = running.start("demo", "demo", "--console")
@@ -124,7 +137,7 @@ def main() -> int:
     parser.add_argument(
         "--short",
         action="store_true",
-        help="only the five tasks with a login, a proxy, and the demo",
+        help="only the five tasks with a login, a proxy, every form, and the demo",
     )
     short = parser.parse_args().short
     runs = [(SHORT, True)] if short else [(WITHOUT_LOGIN, False), (WITH_LOGIN, True)]
@@ -133,6 +146,7 @@ def main() -> int:
         # The brokers' certificate is from the CA that they have just created.
         browser.call("Security.setIgnoreCertificateErrors", ignore=True)
         passed = [run(browser, steps, secure) for steps, secure in runs]
+        passed.append(run_every_form(browser))
         passed.append(run_demo(browser))
     return 0 if all(passed) else 1
 

@@ -266,3 +266,27 @@ def open_page_notices_a_killed_broker(scene: Scene) -> None:
     scene.browser.see("#effects summary")
     expect("the faults", faults(scene.browser) + barriers(scene.browser), [])
     find_a_record_and_its_readers(scene)
+
+
+def page_notices_the_end_of_its_broker(scene: Scene) -> None:
+    """Kills the broker that serves the console, so no step can follow."""
+    browser = scene.browser
+    scene.open("/")
+    browser.until("the other consoles", "() => document.querySelector('#consoles a') !== null")
+    scene.cluster.brokers[1].process.kill()
+    browser.see("#verdict[data-tone=unknown] h2", "Broker 2, which serves this page, does not")
+    browser.see("#offline", "This page is from")
+    browser.see("#health", "Unknown")
+    expect("a claim of health", "healthy" in browser.texts("main")[0], False)
+    link = browser.evaluate("() => document.querySelector('#verdict a').href")
+    expect("the link to another console", link, f"{scene.cluster.console(1)}/")
+    expect("the faults", faults(browser, "document.querySelector('#offline').remove()"), [])
+    browser.open("about:blank")
+    # The browser has reported each failed update.
+    browser.problems.clear()
+
+
+def page_without_figures_updates_the_health(scene: Scene) -> None:
+    scene.open("/new-topic")
+    scene.browser.evaluate("() => document.querySelector('#health .badge').replaceChildren('old')")
+    scene.browser.until("an update", "() => document.querySelector('#health').innerText !== 'old'")

@@ -2,6 +2,7 @@
 
 import json
 import os
+import secrets
 import select
 import subprocess
 import tempfile
@@ -14,6 +15,8 @@ from typing import Any
 from browser import WAIT_MAX_S, Failure, wait_for
 
 PROGRAM = Path(os.environ.get("THALWEG", "target/debug/thalweg")).resolve()
+
+ADMIN_PASSWORD_FILE = "thalweg-security/admin.password"
 
 BROKER_OPTIONS = [
     *("--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"),
@@ -85,12 +88,27 @@ class Cluster:
 
         wait_for("all brokers to vote", all_vote)
 
+    def start_broker_without_tls(self, *settings: str) -> None:
+        """Starts one broker that enforces logins and rights. Commands log in as admin."""
+        files = {"cluster_secret_file": "secret", "access.admin_password_file": ADMIN_PASSWORD_FILE}
+        for name in files.values():
+            (self.folder / name).parent.mkdir(exist_ok=True)
+            (self.folder / name).touch(mode=0o600)
+            (self.folder / name).write_text(secrets.token_urlsafe())
+        own = [f"{key}={name}" for key, name in files.items()]
+        own += ["access.mode=enforce", "http_api=write"]
+        options = [*BROKER_OPTIONS, *(f"--set={setting}" for setting in [*own, *settings])]
+        self.brokers.append(self.start("broker-1", "serve", "--data-dir", "broker-1", *options))
+        login = ("--user", "admin", "--password-file", ADMIN_PASSWORD_FILE)
+        self.run("context", "add", "test", "--broker", self.brokers[0].ready["listen"][0], *login)
+        self._environment["THALWEG_CONTEXT"] = "test"
+
     def console(self, broker: int = 1) -> str:
         """The address that this broker has printed, without the final slash."""
         return str(self.brokers[broker - 1].ready["console"]).rstrip("/")
 
     def admin_password(self) -> str:
-        return (self.folder / "thalweg-security/admin.password").read_text().strip()
+        return (self.folder / ADMIN_PASSWORD_FILE).read_text().strip()
 
     def run(self, *arguments: str, stdin: bytes = b"") -> bytes:
         ran = subprocess.run(
