@@ -33,6 +33,8 @@ function restore(form, sent) {
     if (field instanceof HTMLInputElement && isChoice(field)) field.checked = stored.checked;
     else field.value = stored.value;
   }
+  // The command below the form follows its fields, once the other modules listen.
+  addEventListener("load", () => form.dispatchEvent(new Event("input", { bubbles: true })));
 }
 
 // The first token stays, although each update of the page brings a new one.
