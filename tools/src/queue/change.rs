@@ -13,7 +13,7 @@ use thalweg_operations::{Warned, values};
 
 use super::target::QueueNameArgs;
 use crate::complete;
-use crate::confirm::{as_previewed, ask_about, consent_to};
+use crate::confirm::{as_previewed, ask_about, consent_to_losses};
 use crate::connect::Connect;
 
 /// Options of `thalweg queue create`.
@@ -122,7 +122,7 @@ impl AlterArgs {
             change.options.ordered = Some(false);
         }
         let admin = connect.client()?.admin();
-        consent_to(console, queues::losses(&admin, &group, &change).await, yes)?;
+        consent_to_losses(console, || queues::losses(&admin, &group, &change), yes).await?;
         let done = queues::alter(&admin, &group, &change).await?;
         show("changed", &done, console)
     }

@@ -18,7 +18,7 @@ use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::groups::QueueSettings;
 use crate::results::Warned;
-use crate::topics::losses_of_letters;
+use crate::topics::{Losses, losses_of_letters};
 use crate::values::{self, ms};
 
 const NAME_BYTES_MAX: usize = 255;
@@ -176,15 +176,15 @@ pub fn losses<'a>(
     admin: &'a Admin,
     group: &'a str,
     change: &'a QueueChange,
-) -> BoxFuture<'a, Result<Vec<String>, Failure>> {
+) -> BoxFuture<'a, Result<Losses, Failure>> {
     Box::pin(async move {
         let Some(new) = change.options.changes(&change.resets)?.remove(DEAD_LETTER_TOPIC) else {
-            return Ok(Vec::new());
+            return Ok(Losses::default());
         };
         let new = new.unwrap_or_else(|| GroupSettings::default_letter_topic(group));
         match QueueSettings::of(admin.group_settings(group).await?).dead_letter_topic() {
             Some(former) if former != new.trim() => losses_of_letters(admin, former).await,
-            _ => Ok(Vec::new()),
+            _ => Ok(Losses::default()),
         }
     })
 }

@@ -112,7 +112,7 @@ impl QueueDifference {
             return Ok(GroupConversion::find(admin, &self.group).await?.losses);
         }
         let change = QueueChange { resets: Vec::new(), options: self.options.clone() };
-        losses(admin, &self.group, &change).await
+        Ok(losses(admin, &self.group, &change).await?.sentences)
     }
 
     /// Makes the changes. The start of the options applies only to the added topics.

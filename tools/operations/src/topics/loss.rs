@@ -167,14 +167,14 @@ pub fn losses_by_offset(topic: &str, offset: Offset, preview: &DeletionPreview) 
 
 /// The loss if a topic is no longer the dead-letter topic of a queue, which has kept the letters
 /// from the default retention.
-pub(crate) async fn losses_of_letters(admin: &Admin, name: &str) -> Result<Vec<String>, Failure> {
+pub(crate) async fn losses_of_letters(admin: &Admin, name: &str) -> Result<Losses, Failure> {
     let topic = match admin.describe_topic(name).await {
-        Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => return Ok(Vec::new()),
+        Err(error) if error.code() == Some(ErrorCode::UnknownTopic) => return Ok(Losses::default()),
         topic => topic?,
     };
     let config = resolve(&topic, &NewValues::new());
     if !config.has_default_retention(&inherited(&topic)) || !config.cleanup_policy.deletes() {
-        return Ok(Vec::new());
+        return Ok(Losses::default());
     }
     let effect = by_age(admin, &topic, config.retention_ms.unsigned_abs(), true).await;
     let effect = effect.map(|effect| TopicEffect {
@@ -183,7 +183,7 @@ pub(crate) async fn losses_of_letters(admin: &Admin, name: &str) -> Result<Vec<S
     });
     let mut losses = Losses::default();
     losses.add_effects(&topic, Vec::from_iter(effect));
-    Ok(losses.sentences)
+    Ok(losses)
 }
 
 /// The effects of a merge on the newer topic, whose records it appends to the deleted topic.

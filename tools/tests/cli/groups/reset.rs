@@ -139,8 +139,8 @@ fn reset_with_active_members_is_refused() {
     for (one, other) in before.as_array().unwrap().iter().zip(after.as_array().unwrap()) {
         assert!(other["committed"].as_i64() >= one["committed"].as_i64(), "{one} {other}");
     }
-    broker.run(&["group", "delete", "g"]).failed(2, &["--yes", "group g with its"]);
-    broker.run(&["group", "delete", "g", "--yes"]).failed(1, &["has members"]);
+    broker.run(&["group", "delete", "g"]).failed(1, &["has active members"]);
+    broker.run(&["group", "delete", "g", "--yes"]).failed(1, &["has active members"]);
     let offsets = ["group", "delete-offsets", "g", "--topic", "earthquakes:0", "--yes"];
     broker.run(&offsets).failed(1, &["subscribed to topic earthquakes;"]);
     let listed = broker.run(&["group", "list", "--output", "json"]).good().json();
@@ -150,6 +150,7 @@ fn reset_with_active_members_is_refused() {
     assert_eq!(broker.run(&offsets).good().stdout, "deleted 1 offset of group g\n");
     let committed = committed(&broker, "g");
     assert_eq!((committed[0], committed[1].is_some()), (None, true), "the first one is forgotten");
+    broker.run(&["group", "delete", "g"]).failed(2, &["--yes", "group g with its"]);
     broker.run(&["group", "delete", "g", "--yes"]).good();
     broker.run(&["group", "describe", "g"]).failed(1, &["there is no group"]);
     assert!(broker.run(&["group", "list"]).good().stderr.contains("there are no groups yet"));

@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 
 use super::{acknowledge, await_lag, json_of, receive, run, started, take, work};
 use crate::cli::command_line::json_output::check_fields;
+use crate::cli::web::tasks::html::input;
 
 /// A queue in which the jobs with the values from 0 to below `count` are dead, and have their
 /// letters at the same offsets.
@@ -94,10 +95,12 @@ fn http_and_the_console_accept_a_code() {
     assert_eq!(finish(&broker, 1), [0]);
 
     let letter = ("letters", "0/1");
-    http.form("/groups/mail/redrive", &[letter])
+    let previewed = input(&http.get("/groups/mail/letters").good().text(), "previewed");
+    let previewed = ("previewed", previewed.as_str());
+    http.form("/groups/mail/redrive", &[letter, previewed])
         .failed(409, &["name=\"accept\" value=\"forgotten\""]);
     assert_eq!(receive(&broker, "wait=0"), [] as [Value; 0]);
-    http.form("/groups/mail/redrive", &[letter, ("accept", "forgotten")]).good();
+    http.form("/groups/mail/redrive", &[letter, previewed, ("accept", "forgotten")]).good();
     assert_eq!(finish(&broker, 1), [1]);
 }
 

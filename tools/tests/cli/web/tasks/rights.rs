@@ -107,7 +107,7 @@ fn read_only_console_searches_but_changes_nothing() {
     let http = Http::of(&broker);
     assert!(!http.get("/topics/events?tab=settings").good().text().contains("delete-form"));
     line(&broker, "queue create mail --topic events").good();
-    for path in ["pause", "redrive", "skip?job=events:0/0"] {
+    for path in ["pause", "skip?job=events:0/0"] {
         let page = http.get(&format!("/groups/mail/{path}")).good().text();
         assert!(text(&page, "change").ends_with("Use the command."), "{page}");
     }

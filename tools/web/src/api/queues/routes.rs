@@ -138,7 +138,7 @@ async fn alter(
 ) -> Result<Json<Warned<QueueDone>>, HttpError> {
     let admin = caller.client().admin();
     if !yes {
-        let losses = queues::losses(&admin, &group, &change).await?;
+        let losses = queues::losses(&admin, &group, &change).await?.sentences;
         if !losses.is_empty() {
             return Err(HttpError::consent_required(&losses));
         }

@@ -1,5 +1,6 @@
 //! The head that all tabs of a group share, and the parts of the pages that confirm a change.
 
+use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Html, html};
 use thalweg_client::access::Operation;
@@ -132,7 +133,7 @@ impl Step<'_> {
         }
     }
 
-    /// See [`Question::unless_confirmed`].
+    /// Like [`Question::unless_confirmed`]. A user without the right gets a refusal instead.
     pub(super) fn unless_confirmed(
         self,
         viewer: &Viewer,
@@ -140,6 +141,11 @@ impl Step<'_> {
     ) -> Option<Response> {
         let back = format!("{}{}", links::group(self.group), self.back);
         let head = head(viewer, self.group, self.title);
+        if !may(viewer, self.right, self.group) {
+            let mut page = viewer.page(head, &forbidden(viewer));
+            *page.status_mut() = StatusCode::FORBIDDEN;
+            return Some(page);
+        }
         Question { head, effect: self.effect, button: self.title, back: &back }
             .unless_confirmed(viewer, preview)
     }

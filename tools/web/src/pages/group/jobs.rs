@@ -238,17 +238,15 @@ fn row(viewer: &Viewer, group: &str, job: &ListedJob, now: TimestampMs) -> Html 
     let skip = links::with_query(&skip, &[("job", &job.job), ("force", force)]);
     html! {
         tr data-job=(job.job) {
-            td.mono { (job_parts::job_link(&job.position)) }
-            td.key.mono.grow { (job_parts::key(&job.key, "null")) }
+            td.mono.wraps { (job_parts::job_link(&job.position)) }
+            td.key.mono.grow {
+                (job_parts::key(&job.key, "null"))
+                @if let Some(error) = &job.last_error { div.finding { "Last error: " (ui::name(error)) } }
+            }
             td.state { (ui::badge(tone, state)) @if job.redriven { span.tag { "redriven" } } }
             td.num data-label="attempts" { (job.attempts) }
             td.num.dim[job.blocked == 0] data-label="blocks" { (job.blocked_text()) }
-            td.dim title=[time] {
-                (job.timing(now))
-                @if let Some(error) = &job.last_error {
-                    div.finding.wraps.last-error { "Last error: " (ui::name(error)) }
-                }
-            }
+            td.dim.timing title=[time] { (job.timing(now)) }
             td.actions {
                 @if may_change && job.state == JobStateName::Delayed {
                     button.retry name="job" value=(job.job) title="Run the job now" { "Retry" }
