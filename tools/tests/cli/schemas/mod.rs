@@ -4,6 +4,7 @@
 mod backup;
 mod commands;
 mod console;
+mod copies;
 mod encoding;
 mod import;
 mod neighbours;

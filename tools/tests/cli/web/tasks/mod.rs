@@ -16,7 +16,10 @@ pub mod problems;
 mod queues;
 mod readers;
 mod records;
+pub mod restrictions;
 mod rights;
+mod searches;
+mod topic_previews;
 mod topics;
 mod trash;
 

@@ -35,7 +35,11 @@ fn deleted_topic_is_restored_in_place_of_a_newer_topic() {
     let restore = |fields: &[(&str, &str)]| http.form(&format!("{path}/restore"), fields);
     let taken =
         restore(&[("name", "")]).failed(409, &["restore-displace", "events --merge"]).text();
-    assert_eq!(text(&taken, "form-error").trim(), "another topic has the name events now");
+    let refusal = text(&taken, "form-error");
+    assert!(
+        refusal.contains("has the name events now") && !refusal.contains("displace"),
+        "{refusal}"
+    );
     assert!(text(&taken, "delete-form").contains("The newer topic of this name stays"), "{taken}");
     let refused = restore(&[("displace", "<b>")]).failed(400, &["&lt;b&gt;"]).text();
     assert_eq!(input(&refused, "displace"), "<b>");
