@@ -64,6 +64,7 @@ WITHOUT_LOGIN: list[Step] = [
     checks.create_and_delete_a_topic,
     *administration.TOPICS_AND_BROKERS,
     checks.pages_fit_three_widths,
+    checks.long_names_fit_transactions_and_clients,
     checks.page_without_figures_updates_the_health,
     checks.foreign_page_reads_and_changes_nothing,
     checks.open_page_notices_a_killed_broker,

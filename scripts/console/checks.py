@@ -290,3 +290,14 @@ def page_without_figures_updates_the_health(scene: Scene) -> None:
     scene.open("/new-topic")
     scene.browser.evaluate("() => document.querySelector('#health .badge').replaceChildren('old')")
     scene.browser.until("an update", "() => document.querySelector('#health').innerText !== 'old'")
+
+
+def long_names_fit_transactions_and_clients(scene: Scene) -> None:
+    name = "connector_payments_settlement_" + "0123456789abcdef" * 4
+    scene.cluster.run("topic", "create", name, "--partitions", "1")
+    with scene.cluster.reading("produce", name, "--transaction", name, stdin=b"a\n"):
+        for path in ("/transactions", f"/clients?q={name}", "/disks"):
+            scene.open(path)
+            scene.browser.see("tbody", name)
+            expect("the faults", faults(scene.browser), [])
+    scene.cluster.run("topic", "delete", name, "--purge", "--yes")

@@ -123,6 +123,21 @@ class Cluster:
             raise Failure(f"thalweg {' '.join(arguments)}: {ran.stderr.decode()}")
         return ran.stdout
 
+    @contextmanager
+    def reading(self, *arguments: str, stdin: bytes) -> Iterator[None]:
+        """Runs a command whose input ends after the enclosed steps."""
+        with subprocess.Popen(
+            [PROGRAM, *arguments],
+            cwd=self.folder,
+            env=self._environment,
+            stdin=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+            bufsize=0,
+        ) as process:
+            assert process.stdin
+            process.stdin.write(stdin)
+            yield
+
     def json(self, *arguments: str) -> list[Any]:
         return [json.loads(line) for line in self.run(*arguments, "--output", "json").splitlines()]
 

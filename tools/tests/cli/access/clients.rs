@@ -183,6 +183,9 @@ async fn names_of_clients_stay_text() {
         let shown = broker.run(command).good().stdout;
         assert!(shown.contains("sarama/1.2") && !shown.contains(['\x1b', '\u{202e}']), "{shown}");
     }
+    // The commands have made more requests, but only to look at the clients.
+    let by_load = broker.run(&["client", "list", "--output", "json"]).good().json();
+    assert_eq!(by_load[0]["client_id"], ID);
     let page = http.get("/clients?q=sarama").good().text();
     assert!(page.contains("&lt;script&gt;") && !page.contains(['\x1b', '\u{202e}']), "{page}");
     http.get("/v1/clients?by=colour").failed(400, &["by"]);

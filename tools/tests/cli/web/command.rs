@@ -3,7 +3,9 @@
 use serde_json::{Value, json};
 use thalweg_harness::http::Http;
 use thalweg_harness::member::MemberProcess;
+use thalweg_harness::until_blocking;
 
+use super::tasks::html::text;
 use crate::cli::access::Secured;
 use crate::cli::command_line::json_output::check_fields;
 
@@ -53,4 +55,21 @@ fn console_admits_only_its_token() {
     secured.run(&format!("console --listen {taken}")).failed(1, &["cannot listen on", taken]);
     secured.write("nobody.password", "guessed");
     secured.run_as("nobody", "console --listen 127.0.0.1:0").failed(1, &["refused the login"]);
+}
+
+#[test]
+#[ignore = "slow: waits for a timeout"]
+fn pages_give_the_time_of_their_last_figures() {
+    let mut secured = Secured::start();
+    let (_console, ready) = start(&secured, "");
+    let http = with_token(&ready);
+    let banner = |path: &str| text(&http.get(path).good().text(), "offline-reason");
+    until_blocking("the cluster answers", || http.get("/").text().contains("The broker answers"));
+    assert_eq!(banner("/topics"), "");
+    secured.broker.kill();
+    let first = until_blocking("a banner", || Some(banner("/")).filter(|it| !it.is_empty()));
+    assert!(first.starts_with("The cluster does not answer. The figures are from 2"), "{first}");
+    for path in ["/topics", "/groups", "/brokers"] {
+        assert_eq!(banner(path), first);
+    }
 }

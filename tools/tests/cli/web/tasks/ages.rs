@@ -26,7 +26,7 @@ fn clients_are_found_by_each_of_their_topics() {
     let (_folder, broker, http) = started();
     line(&broker, "topic create audit --partitions 1").good();
     publish_numbers(&broker, 100);
-    line(&broker, "produce audit").good();
+    broker.run_with(&["produce", "audit"], b"one\n").good();
     for topic in ["events", "audit"] {
         let page = http.get(&format!("/clients?q={topic}")).good().text();
         let rows = text(&page, "clients");
