@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use crate::credentials::RequestCredentials;
 use crate::error::HttpError;
 use crate::prefix::PathPrefix;
+use crate::rights::CallerRights;
 
 pub struct Options {
     pub access: Access,
@@ -27,6 +28,8 @@ pub struct Options {
     pub origins: Vec<String>,
     /// If empty, a proxy's header may name the prefix.
     pub path_prefix: PathPrefix,
+    /// The address by which the cluster lists the serving broker; `None` for another program.
+    pub broker_address: Option<String>,
     pub commands: CommandOptions,
     /// `None` lets each caller decode with the cluster's registry, and with the caller's rights.
     pub decoder: Option<Decoder>,
@@ -80,6 +83,9 @@ pub trait Logins: Send + Sync {
         &self,
         credentials: Option<RequestCredentials>,
     ) -> BoxFuture<'_, Result<CheckedLogin, HttpError>>;
+
+    /// The name in the connection's client certificate, which is no login for these routes.
+    fn certificate_user(&self) -> Option<&str>;
 }
 
 /// Reaches an OIDC provider as the console's client. An error with the status 401 is the provider's
@@ -110,4 +116,5 @@ pub struct CheckedLogin {
     pub client: ClientBuilder,
     /// The words with which a command logs this user in with a password.
     pub password_options: Vec<String>,
+    pub rights: Arc<dyn CallerRights>,
 }

@@ -6,23 +6,25 @@ use std::sync::{Arc, Mutex, PoisonError};
 use axum::http::StatusCode;
 use futures_util::future::BoxFuture;
 use sha2::{Digest, Sha256};
+use thalweg_client::access::Operation;
 use thalweg_client::{Client, ClientBuilder, ConfigError};
 use thalweg_operations::read::RangeReader;
 use thalweg_registry_client::Decoder;
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::error::HttpError;
+use crate::rights::{AclResource, CallerRights};
 
 /// Becomes ready, with the reason, when a stream has to end early.
 pub(crate) type Interruption = BoxFuture<'static, HttpError>;
 
 /// Equal for equal credentials. Not `Debug`, because it is a hash of a password.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
-pub(super) struct CallerId([u8; 32]);
+pub(crate) struct CallerId([u8; 32]);
 
 impl CallerId {
     /// Each part is hashed separately, so that no character can move from a name to a password.
-    pub(super) fn of(parts: &[&str]) -> Self {
+    pub(crate) fn of(parts: &[&str]) -> Self {
         let add = |hash: Sha256, part: &&str| hash.chain_update(Sha256::digest(part));
         Self(parts.iter().fold(Sha256::new(), add).finalize().into())
     }
@@ -34,6 +36,8 @@ pub(crate) struct Caller {
     state: Arc<State>,
     /// `None` if the request belongs to no session of the console.
     session_ended: Option<CancellationToken>,
+    /// As of this request. `None` if they are not known.
+    rights: Option<Arc<dyn CallerRights>>,
 }
 
 struct State {
@@ -46,6 +50,8 @@ struct State {
     decoder: Decoder,
     /// At most one value of each type.
     cached: Mutex<Vec<Arc<dyn Any + Send + Sync>>>,
+    dropped: CancellationToken,
+    _cancels_dropped: DropGuard,
 }
 
 impl Caller {
@@ -62,16 +68,35 @@ impl Caller {
     ) -> Result<Self, ConfigError> {
         let client = builder.clone().build()?;
         let decoder = Decoder::of_cluster(client.admin());
-        let cached = Mutex::default();
-        let state = Arc::new(State { id, user, login_options, builder, client, decoder, cached });
-        Ok(Self { state, session_ended: None })
+        let dropped = CancellationToken::new();
+        let state = Arc::new(State {
+            id,
+            user,
+            login_options,
+            builder,
+            client,
+            decoder,
+            cached: Mutex::default(),
+            _cancels_dropped: dropped.clone().drop_guard(),
+            dropped,
+        });
+        Ok(Self { state, session_ended: None, rights: None })
     }
 
     pub(super) fn in_session(self, session_ended: Option<CancellationToken>) -> Self {
         Self { session_ended, ..self }
     }
 
-    pub(super) fn id(&self) -> CallerId {
+    pub(super) fn with_rights(self, rights: Arc<dyn CallerRights>) -> Self {
+        Self { rights: Some(rights), ..self }
+    }
+
+    /// Also true if the rights are not known.
+    pub(crate) fn has_right(&self, operation: Operation, resource: AclResource<'_>) -> bool {
+        self.rights.as_ref().is_none_or(|rights| rights.allows(operation, resource))
+    }
+
+    pub(crate) fn id(&self) -> CallerId {
         self.state.id
     }
 
@@ -86,6 +111,12 @@ impl Caller {
             let message = "this server is stopping; continue at another broker, or later";
             HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", message)
         })
+    }
+
+    /// Cancelled when the cache and the last request have dropped this caller. A task that has a
+    /// clone of its client must end then, or the connections would stay open.
+    pub(crate) fn dropped(&self) -> CancellationToken {
+        self.state.dropped.clone()
     }
 
     /// The client of all requests with these credentials.

@@ -114,14 +114,35 @@ impl Visitor {
     async fn begin_session(&self, proof: Proof) -> Result<HeaderValue, HttpError> {
         let id = random_token()?;
         let caller = self.check(Some(proof.clone())).await?;
-        self.end_session();
         let cookie = self.cookie.set(&id);
         self.web.sessions().begin(id, caller.user().unwrap_or_default(), proof, clock::now());
+        self.web.callers().note_session(caller.id());
+        // The new cookie replaces that of the browser's former session.
+        self.log_out();
         Ok(cookie)
+    }
+
+    /// Equal for the requests of one session, also after that session has ended.
+    pub(crate) fn session_id(&self) -> Option<CallerId> {
+        let cookie = self.cookie.value.as_ref().filter(|_| self.authorization.is_none())?;
+        (!cookie.is_empty()).then(|| CallerId::of(&["session", cookie]))
+    }
+
+    /// The name in the browser's client certificate.
+    pub(crate) fn certificate_user(&self) -> Option<&str> {
+        self.connection.logins.as_ref()?.certificate_user()
+    }
+
+    /// The user of the session, without a check of the credentials.
+    pub(crate) fn session_user(&self) -> Option<String> {
+        self.web.sessions().user(self.cookie.value.as_ref()?)
     }
 
     /// Ends the session. Returns the value of the header `Set-Cookie`.
     pub(crate) fn log_out(&self) -> HeaderValue {
+        if let Some(session) = self.session_id() {
+            self.web.form_results().remove(session);
+        }
         self.end_session();
         self.cookie.clear()
     }
@@ -129,6 +150,7 @@ impl Visitor {
     fn end_session(&self) {
         if let Some(id) = &self.cookie.value {
             self.web.sessions().end(id);
+            self.web.callers().drop_logged_out(self.web.sessions());
         }
     }
 
@@ -148,7 +170,15 @@ impl Visitor {
                 if checked.as_ref().is_err_and(|error| error.status == StatusCode::UNAUTHORIZED) {
                     self.end_session();
                 }
-                Ok(checked?.in_session(session_ended))
+                let caller = checked?;
+                if let Some(ended) = &session_ended {
+                    self.web.callers().note_session(caller.id());
+                    // After a logout during the check, the check has cached the caller anew.
+                    if ended.is_cancelled() {
+                        self.end_session();
+                    }
+                }
+                Ok(caller.in_session(session_ended))
             }
         }
     }
@@ -179,7 +209,7 @@ impl Visitor {
         };
         let login = logins.check(credentials).await?;
         let id = proof.as_ref().map_or_default(Proof::caller_id);
-        self.web.callers().get_or_create(id, clock::now(), || {
+        let caller = self.web.callers().get_or_create(id, clock::now(), || {
             let Some(proof) = proof else {
                 return Ok(Caller::new(id, login.user, Vec::new(), login.client)?);
             };
@@ -190,7 +220,8 @@ impl Visitor {
                 ["--token-file", "/path/to/token"].map(str::to_owned).into()
             };
             Ok(Caller::new(id, login.user, options, proof.apply(login.client))?)
-        })
+        })?;
+        Ok(caller.with_rights(login.rights))
     }
 }
 

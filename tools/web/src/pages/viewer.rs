@@ -3,20 +3,25 @@
 use std::sync::Arc;
 
 use axum::extract::FromRequestParts;
-use axum::http::Method;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use maud::Html;
+use maud::{Html, html};
 use thalweg_client::Client;
+use thalweg_client::access::Operation;
+use thalweg_operations::clock::wall_clock;
 use thalweg_operations::monitor::{Metric, Series};
 use thalweg_registry_client::{Decoder, Registry};
 
+use super::consoles;
 use super::sampler::Sampler;
 use super::snapshot::Snapshot;
-use super::ui::{PageHead, Section, Sidebar, Tone};
+use super::ui::{self, PageHead, PageSource, Section, Sidebar, Tone, Updates};
 use crate::caller::Caller;
+use crate::credentials::random_token;
 use crate::error::HttpError;
+use crate::forms::{ResultFooter, SentForm, with_token};
 use crate::options::CommandOptions;
+use crate::rights::AclResource;
 use crate::web::Web;
 
 /// The caller of a page, with the cluster as this caller may see it.
@@ -29,8 +34,11 @@ pub(crate) struct Viewer {
     /// Whether this is the periodic request with which the browser's script refreshes an open page.
     /// The script takes only the elements with `data-live`, so a handler may leave out all others.
     pub(crate) is_refresh: bool,
-    /// Whether the script may fetch the page again. False for the response to a POST.
-    is_repeatable: bool,
+    /// The form to which the page responds.
+    pub(super) form: Option<SentForm>,
+    footer: Option<ResultFooter>,
+    /// The token of the forms on this page.
+    token: String,
     caller: Caller,
     sampler: Arc<Sampler>,
 }
@@ -38,7 +46,20 @@ pub(crate) struct Viewer {
 impl Viewer {
     /// The whole document.
     pub(crate) fn page(&self, page: PageHead, body: &Html) -> Response {
-        page.render(&self.sidebar(), self.is_repeatable, body).into_response()
+        let body = html! { (with_token(body, &self.token)) (self.footer()) };
+        let updates = if self.form.is_some() { Updates::HeadOnly } else { Updates::All };
+        page.render(&self.sidebar(), updates, &body).into_response()
+    }
+
+    /// Whether to offer a change that needs this right: the user has the right, and the console is
+    /// not read-only.
+    pub(crate) fn may(&self, operation: Operation, resource: AclResource<'_>) -> bool {
+        self.may_change && self.caller.has_right(operation, resource)
+    }
+
+    /// Whether to offer a search, which a read-only console allows, too.
+    pub(super) fn may_read(&self, topic: &str) -> bool {
+        self.caller.has_right(Operation::Read, AclResource::Topic(topic))
     }
 
     /// The options with which a command reaches the same cluster, as the same user.
@@ -62,6 +83,14 @@ impl Viewer {
         self.sampler.resample().await;
     }
 
+    /// The time of the page, which holds for all parts that do not update themselves.
+    fn footer(&self) -> Html {
+        self.footer.clone().map_or_else(
+            || html! { p #page-time .dim { "Loaded at " (ui::time(wall_clock())) "." } },
+            |footer| footer.0,
+        )
+    }
+
     fn sidebar(&self) -> Sidebar<'_> {
         let figures = &self.snapshot.figures;
         let tone = self.snapshot.verdict().0;
@@ -71,6 +100,9 @@ impl Viewer {
             Tone::Bad => "Failing",
             Tone::Plain | Tone::Unknown => "Unknown",
         };
+        let address = self.web.options().broker_address.as_ref();
+        let own = figures.brokers.iter().find(|it| Some(&it.address) == address);
+        let broker = own.map(|it| it.broker);
         Sidebar {
             counts: vec![
                 (Section::Topics, figures.topics.iter().filter(|it| !it.internal).count()),
@@ -83,6 +115,11 @@ impl Viewer {
             user: self.caller.user(),
             hides_cluster: self.snapshot.refusal.is_some(),
             is_read_only: !self.may_change,
+            source: PageSource {
+                broker,
+                other_consoles: consoles::of_others(&self.caller, &self.snapshot, broker),
+                old_figures: self.snapshot.silence.as_ref().and(self.snapshot.answered_at),
+            },
         }
     }
 }
@@ -100,7 +137,9 @@ impl FromRequestParts<Web> for Viewer {
             snapshot: sampler.snapshot(),
             may_change: web.allows_changes(),
             is_refresh: parts.headers.contains_key("thalweg-refresh"),
-            is_repeatable: parts.method == Method::GET,
+            form: parts.extensions.get().cloned(),
+            footer: parts.extensions.get().cloned(),
+            token: random_token()?,
             caller,
             sampler,
         })

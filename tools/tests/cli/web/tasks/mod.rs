@@ -2,6 +2,7 @@
 //! says, each shown command does the same, and hostile names and values stay text.
 
 mod access;
+mod ages;
 mod diagnosis;
 mod disks;
 mod full_disk;
@@ -9,12 +10,16 @@ mod groups;
 pub mod html;
 mod jobs;
 mod listing;
+mod once;
 mod overview;
 pub mod problems;
 mod queues;
 mod readers;
 mod records;
+pub mod restrictions;
 mod rights;
+mod searches;
+mod topic_previews;
 mod topics;
 mod trash;
 

@@ -4,20 +4,24 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use maud::{Html, html};
 use serde::Deserialize;
+use thalweg_client::access::Operation;
 use thalweg_client::{Delivered, Isolation};
 use thalweg_operations::publish::{
-    Draft, EncoderCache, LineFormat, PlainParts, Publisher, missed_key, missing_schema,
+    Draft, EncoderCache, LineFormat, PlainParts, Publisher, SchemaExample, missed_key,
+    missing_schema,
 };
 use thalweg_operations::read::{self, Encoding, RecordAddress};
 use thalweg_operations::schemas::subjects_of_topic;
 
+use super::copy;
 use super::draft::DraftFields;
 use crate::caller::Caller;
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
-use crate::pages::form;
 use crate::pages::ui::{self, Icon, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
+use crate::pages::{form, trash};
+use crate::rights::AclResource;
 use crate::route::Route;
 
 /// The names of the refusals that the user can override.
@@ -43,8 +47,8 @@ struct Parameters {
 /// The subjects of the topic, and examples of those that the form names.
 struct SchemaOffers {
     subjects: Vec<String>,
-    key_example: Option<String>,
-    value_example: Option<String>,
+    key_example: Option<SchemaExample>,
+    value_example: Option<SchemaExample>,
 }
 
 impl SchemaOffers {
@@ -53,7 +57,10 @@ impl SchemaOffers {
         let options = fields.schemas().unwrap_or_default();
         let encoders = caller.cached::<EncoderCache>().get(caller.client(), &options).await;
         let encoders = encoders.unwrap_or_default();
-        let on_one_line = |example: String| example.lines().map(str::trim).collect();
+        let on_one_line = |example: SchemaExample| SchemaExample {
+            json: example.json.lines().map(str::trim).collect(),
+            ..example
+        };
         let key_example = encoders.key_example().map(on_one_line);
         Self { subjects, key_example, value_example: encoders.value_example() }
     }
@@ -65,28 +72,25 @@ async fn edit(
     Path(topic): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
+    if let Err(error) = viewer.client.admin().describe_topic_metadata(&topic).await {
+        return trash::or_deleted(&viewer, &topic, Err(error.into())).await;
+    }
+    if viewer.is_refresh {
+        return Ok(viewer.page(head(&topic), &html! {}));
+    }
     let subjects = subjects_of_topic(&viewer.registry(), &topic).await;
     let Some(RecordAddress { partition, offset }) =
         form::optional("copy", &query.copy, str::parse)?
     else {
-        viewer.client.admin().describe_topic(&topic).await?;
         let fields = DraftFields::with_subjects(&subjects);
         let offers = SchemaOffers::find(&caller, subjects, &fields).await;
         return Ok(page(&viewer, &topic, &fields, &offers, &html! {}));
     };
     let isolation = Isolation::ReadUncommitted;
     let record = read::record(&viewer.client, &topic, partition, offset, isolation).await?;
-    let fields =
-        DraftFields::of(&record, &Encoding::Readable.decode(&viewer.decoder, &record).await);
-    let notice = html! {
-        @if !fields.is_copy_of(&record) {
-            (ui::notice(Tone::Warn, &html! {
-                "The copy differs from the record: this form cannot hold its empty key, or the name of one of its headers."
-            }))
-        }
-    };
+    let (fields, warnings) = copy::fields_of(&viewer, &caller, &record).await;
     let offers = SchemaOffers::find(&caller, subjects, &fields).await;
-    Ok(page(&viewer, &topic, &fields, &offers, &notice))
+    Ok(page(&viewer, &topic, &fields, &offers, &form::warnings(&warnings)))
 }
 
 async fn command(
@@ -104,9 +108,7 @@ async fn publish(
     Form(fields): Form<DraftFields>,
 ) -> Response {
     match send(&viewer, &caller, &topic, &fields).await {
-        Ok(Delivered { partition, offset, .. }) => {
-            Redirect::to(&links::record(&topic, partition.get(), offset.get())).into_response()
-        }
+        Ok(delivered) => published(&viewer, &topic, &delivered).await,
         Err(error) => {
             let notice = html! {
                 (form::error(Some(&error)))
@@ -134,6 +136,28 @@ async fn publish(
             form::with_status(page(&viewer, &topic, &fields, &offers, &notice), Some(&error))
         }
     }
+}
+
+/// Leads to the record, unless its page would be an error, as for a user who may only write.
+async fn published(viewer: &Viewer, topic: &str, delivered: &Delivered) -> Response {
+    let partition = delivered.partition.get();
+    let offset = delivered.offset.get();
+    let isolation = Isolation::ReadUncommitted;
+    let Err(failure) = read::record(&viewer.client, topic, partition, offset, isolation).await
+    else {
+        return Redirect::to(&links::record(topic, partition, offset)).into_response();
+    };
+    let reason = HttpError::from(failure).message;
+    let done =
+        html! { "The record is stored in partition " (partition) ", at offset " (offset) "." };
+    let body = html! {
+        div.stack {
+            div #done role="status" { (ui::notice(Tone::Good, &done)) }
+            p.dim { "It cannot be shown here: " (ui::prose(&reason)) }
+            p { a #publish-again href={ (links::topic(topic)) "/publish" } { "Publish another record" } }
+        }
+    };
+    viewer.page(head(topic), &body)
 }
 
 async fn send(
@@ -234,11 +258,16 @@ fn schema_fields(fields: &DraftFields, subjects: &[String]) -> Html {
 }
 
 /// The style sheet shows the button only while the field above it is empty.
-fn example_button(field: &str, subject: &str) -> Html {
+fn example_button(field: &str, subject: &str, example: &SchemaExample) -> Html {
     html! {
         div.example {
             button id={ (field) "-example" } type="button" data-example-for=(field) { "Use this example" }
-            small.dim { "It follows the schema of " (ui::name(subject.trim())) "." }
+            small.dim id={ (field) "-example-note" } {
+                @match &example.refusal {
+                    None => { "It follows the schema of " (ui::name(subject.trim())) "." }
+                    Some(refusal) => { "Edit it to fit the schema of " (ui::name(subject.trim())) ": " (ui::name(refusal)) }
+                }
+            }
         }
     }
 }
@@ -251,7 +280,9 @@ fn page(
     notice: &Html,
 ) -> Response {
     let href = links::topic(topic);
+    let may_publish = viewer.may(Operation::Write, AclResource::Topic(topic));
     let body = html! {
+        @if !may_publish { (form::not_offered()) }
         form #publish-form .form method="post" action={ (href) "/publish" } data-command={ (href) "/publish/command" } {
             (notice)
             input #publish-original-key type="hidden" name="original_key" value=(fields.original_key);
@@ -259,17 +290,17 @@ fn page(
             label.field {
                 span { "Key" }
                 input #publish-key .mono name="key" value=(fields.key) autocomplete="off"
-                    placeholder=(offers.key_example.as_deref().unwrap_or("none"));
+                    placeholder=(offers.key_example.as_ref().map_or("none", |example| example.json.as_str()));
             }
-            @if offers.key_example.is_some() { (example_button("publish-key", &fields.key_schema)) }
+            @if let Some(example) = &offers.key_example { (example_button("publish-key", &fields.key_schema, example)) }
             label.field {
                 span { "Value" }
                 textarea #publish-value .mono name="value" rows="10" spellcheck="false" autofocus
-                    placeholder=[&offers.value_example] {
+                    placeholder=[offers.value_example.as_ref().map(|example| &example.json)] {
                     (form::area_text(&fields.value))
                 }
             }
-            @if offers.value_example.is_some() { (example_button("publish-value", &fields.value_schema)) }
+            @if let Some(example) = &offers.value_example { (example_button("publish-value", &fields.value_schema, example)) }
             label.check {
                 input type="checkbox" name="tombstone" checked[fields.tombstone];
                 "No value: a tombstone, which deletes the key from a compacted topic"
@@ -277,7 +308,7 @@ fn page(
             (schema_fields(fields, &offers.subjects))
             label.field {
                 span { "Headers" }
-                textarea.mono name="headers" rows="2" spellcheck="false" placeholder="NAME=VALUE on each line" {
+                textarea.mono name="headers" rows="2" spellcheck="false" placeholder="NAME=VALUE or NAME: VALUE on each line" {
                     (form::area_text(&fields.headers))
                 }
             }
@@ -292,13 +323,17 @@ fn page(
                 small { "A record replaces or deletes a key only in the same partition. A copy keeps its partition until you change its key." }
             }
             div.buttons {
-                button #publish-submit .primary disabled[!viewer.may_change] { (ui::icon(Icon::Send)) "Publish" }
+                button #publish-submit .primary disabled[!may_publish] { (ui::icon(Icon::Send)) "Publish" }
                 a.button.quiet href=(href) { "Cancel" }
                 span.dim.wide { kbd { "Ctrl" } " " kbd { "Enter" } " publishes" }
             }
             (fields.command(topic).markup(viewer))
         }
     };
+    viewer.page(head(topic), &body)
+}
+
+fn head(topic: &str) -> PageHead {
     let page = PageHead::new(Section::Topics, "Publish a record").crumb("Topics", "/topics");
-    viewer.page(page.crumb(topic, &href), &body)
+    page.crumb(topic, &links::topic(topic))
 }
