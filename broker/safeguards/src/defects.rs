@@ -141,7 +141,7 @@ defects! {
     ApplySuperseded = "apply-superseded",
     /// Support the election of a voter that lacks entries, and so cannot win.
     SupportShorterLog = "support-shorter-log",
-    /// Panic in the task of Raft when it stores an entry that changes the voters.
+    /// Panic in the task of Raft when the leader stores an entry that changes the voters.
     RaftPanics = "raft-panics",
     /// Hold an election without asking for support, also as a voter that is cut off.
     ElectWithoutSupport = "elect-without-support",

@@ -61,7 +61,7 @@ pub(super) async fn find_existing(
             _ => return Err(error.into()),
         },
     }
-    let described = admin.describe_group(group).await?;
+    let described = admin.describe_group(group).await?.group;
     if described.members.is_empty() {
         return Ok((Some(described), false));
     }
