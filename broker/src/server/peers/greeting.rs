@@ -76,7 +76,8 @@ pub(in crate::server) async fn ask_one(
     ask(other, call, &credentials(security, image, caller), within).await
 }
 
-/// The credentials of a broker that has not started.
+/// The credentials of a broker that has not started. Its questions change nothing, so they also go
+/// to the previous release before the migration: such a broker must not count as stopped.
 fn credentials(security: &PeerSecurity, image: &Image, caller: BrokerId) -> PeerCredentials {
     let identity = PeerIdentity {
         cluster: image.cluster(),
@@ -84,7 +85,7 @@ fn credentials(security: &PeerSecurity, image: &Image, caller: BrokerId) -> Peer
         incarnation: uuid::Uuid::new_v4().as_u64_pair().0,
         recovery: image.recovery(),
     };
-    PeerCredentials { security: security.clone(), identity, unmigrated: image.unmigrated_version() }
+    PeerCredentials { security: security.clone(), identity, unmigrated: None }
 }
 
 async fn ask(
