@@ -141,7 +141,9 @@ pub use metadata::trashed::{TopicMerge, Trashed, is_name_in_trash};
 pub use metadata::voters::{VoterId, Voters};
 pub use metadata::watches::{ImagePart, ImageWatch, ImageWatches};
 pub use metadata_error::{MetadataError, RequestResult};
-pub use migration::{MigrationError, MigrationStep, PeerRelease, check_peer, migration_step};
+pub use migration::{
+    MigrationError, MigrationStep, PeerAnswers, PeerRelease, check_peer, migration_step,
+};
 pub use own_problem::OwnProblem;
 pub use peers::{
     BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerCallFailure, ControllerLink,

@@ -171,7 +171,6 @@ impl Broker {
         let (fs, open_files) = listening.retrying_file_system(&fs);
         let fs = &fs;
         let dirs = open_directories(fs, &listening.config, &open_files)?;
-        security::restrict_folders(&listening.config);
         let joining = Joining { fs, listening: &listening, directories: &dirs, links: &links };
         let (membership, stored) = joining.join()?;
         // A new broker has not seen the metadata before.

@@ -41,4 +41,4 @@ pub(super) use greeting::{REACH_MAX, ask_one, ask_others};
 pub(super) use links::{PeerLinks, PeerOptions};
 pub use secret::SecretError;
 pub(super) use security::PeerSecurity;
-pub(super) use supported::{metadata_version_of_all, releases_at};
+pub(super) use supported::{answers_of, metadata_version_of_all};

@@ -3,15 +3,17 @@
 //! A broker names its highest version as a feature in its response to the handshake, which it sends
 //! from the moment when it listens.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use thalweg_cluster::{METADATA_VERSION, METADATA_VERSION_MIN, PeerRelease};
+use thalweg_cluster::{METADATA_VERSION, METADATA_VERSION_MIN, PeerAnswers, PeerRelease};
 use thalweg_config::Address;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::Purpose;
 use tokio::time::Instant;
 
+use super::failed::Failed;
 use super::first_calls::Dialing;
 use super::resolver::resolve;
 use super::security::PeerSecurity;
@@ -26,10 +28,11 @@ pub(in crate::server) async fn metadata_version_of_all(
     listed: &[Address],
     security: &PeerSecurity,
 ) -> u16 {
-    let answers = join_all(listed.iter().map(|address| releases_of(address, security))).await;
+    let answers = join_all(listed.iter().map(|address| handshakes(address, security))).await;
     let mut version = METADATA_VERSION;
     for (address, peers) in listed.iter().zip(answers) {
-        let supported = peers.iter().map(|peer| peer.metadata_version_max).min().flatten();
+        let releases = peers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
+        let supported = releases.map(|peer| peer.metadata_version_max).min().flatten();
         if supported.is_none() {
             tracing::warn!(
                 %address,
@@ -42,16 +45,31 @@ pub(in crate::server) async fn metadata_version_of_all(
     version.max(METADATA_VERSION_MIN)
 }
 
-/// The brokers that answer at these addresses.
-pub(in crate::server) async fn releases_at(
+/// Asks for the release at each address of `broker`.
+pub(in crate::server) async fn answers_of(
+    broker: BrokerId,
     addresses: &[Address],
     security: &PeerSecurity,
-) -> Vec<PeerRelease> {
-    join_all(addresses.iter().map(|address| releases_of(address, security))).await.concat()
+) -> PeerAnswers {
+    let results = join_all(addresses.iter().map(|address| handshakes(address, security))).await;
+    let mut answers = PeerAnswers { broker, releases: Vec::new(), refusals: Vec::new() };
+    for (address, result) in results.into_iter().flatten() {
+        match result {
+            Ok(release) => answers.releases.push(release),
+            Err(failed @ (Failed::Tls(_) | Failed::KeyFile(_) | Failed::Refused(_))) => {
+                answers.refusals.push(format!("{address}: {failed}"));
+            }
+            Err(_) => {}
+        }
+    }
+    answers
 }
 
-/// The brokers that answer at the addresses of one name.
-async fn releases_of(name: &Address, security: &PeerSecurity) -> Vec<PeerRelease> {
+/// The result of a handshake at each address of one name.
+async fn handshakes(
+    name: &Address,
+    security: &PeerSecurity,
+) -> Vec<(SocketAddr, Result<PeerRelease, Failed>)> {
     let deadline = Instant::now() + ANSWER_MAX;
     let addresses = resolve(&name.host, name.port, deadline).await.unwrap_or_default();
     let host = name.host.as_str();
@@ -60,7 +78,7 @@ async fn releases_of(name: &Address, security: &PeerSecurity) -> Vec<PeerRelease
     let caller = BrokerId::NONE;
     let ask = |address| async move {
         let dialed = Dialing { host, address, tls, purpose, caller, deadline }.dial().await;
-        dialed.ok().map(|dialed| dialed.release(address))
+        (address, dialed.map(|dialed| dialed.release(address)))
     };
-    join_all(addresses.into_iter().map(ask)).await.into_iter().flatten().collect()
+    join_all(addresses.into_iter().map(ask)).await
 }

@@ -28,7 +28,9 @@ use super::error::StartError;
 use super::listening::{Listening, RECOVERING};
 use super::lost_metadata::{record_loss, report_loss};
 use super::marks::{add_marks, keep_marks};
-use super::security::{check_exposure, check_mode, check_new_cluster, note_opening};
+use super::security::{
+    check_exposure, check_mode, check_new_cluster, note_opening, restrict_folders,
+};
 use super::sockets::endpoints;
 use super::supervision::{supervised, supervised_threads};
 use crate::server::peers::{PeerLinks, metadata_version_of_all};
@@ -87,9 +89,10 @@ impl Joining<'_> {
         log.count_replay_failures(self.listening.metrics.broker.metadata_replay_failures.clone());
         let image = log.image();
         check_mode(&self.listening.config, &image)?;
-        self.listening.control.block_on(self.listening.wait_until_migratable(&image))?;
-        note_opening(self.fs.as_ref(), &folder, &self.listening.config)?;
         let broker = self.known_broker(&image);
+        self.listening.control.block_on(self.listening.wait_until_migratable(&image, broker))?;
+        restrict_folders(&self.listening.config);
+        note_opening(self.fs.as_ref(), &folder, &self.listening.config)?;
         let found = StateAtStart {
             image: &image,
             broker,

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use thalweg_harness::{Broker, ClosedPort, get_blocking, run, thalweg, until};
+use thalweg_harness::{Broker, ClosedPort, Signal, get_blocking, run, thalweg, until};
 
 use super::{NEW_VERSION, OLD_VERSION, STATUS, UPGRADE, old, old_program, restart, serve, version};
 use crate::cluster::brokers::{BROKERS, Cluster, in_sync, voters};
@@ -174,4 +174,37 @@ fn new_broker_does_not_join_old_metadata() {
     WAYS_OUT.into_iter().for_each(|way| joining.log_until(way));
     let status = controller.run(STATUS).good().json();
     assert_eq!(status["brokers"].as_array().map(Vec::len), Some(1), "{status}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the earlier release"]
+async fn recovery_sees_running_brokers_of_the_earlier_release() {
+    let mut cluster = old_cluster().await;
+    cluster.stop_one(2);
+    let recover = ["cluster", "recover", "--unsafe-alone", "--yes", "--data-dir"];
+    run(thalweg().args(recover).arg(cluster.data(2)), b"")
+        .failed(1, &["2 of the 3 voters run", "nothing was changed"]);
+}
+
+/// The other broker is silent at first, then answers with the earlier release, and then is lost.
+#[test]
+#[ignore = "needs the earlier release"]
+fn sole_controller_waits_for_a_silent_broker() {
+    let folder = tempfile::tempdir().unwrap();
+    let [first, second] = ["first", "second"].map(|name| folder.path().join(name));
+    let mut controller = Broker::spawn(&mut old(&first, &["--set", UNMIGRATED_CLUSTER]), &first);
+    let mut other = Broker::spawn(&mut old(&second, &["--join", &controller.address]), &second);
+    controller.kill();
+    let before = metadata(&first);
+
+    other.signal(Signal::STOP);
+    let mut upgraded = Broker::launch(&mut serve(thalweg(), &first, "127.0.0.1:0", &[]), &first);
+    upgraded.log_until("broker 2 has not answered");
+    other.signal(Signal::CONT);
+    WAYS_OUT.into_iter().for_each(|way| upgraded.log_until(way));
+    assert!(metadata(&first) == before, "the metadata has changed");
+
+    other.kill();
+    upgraded.wait_until_ready();
+    assert_eq!(version(upgraded.run(STATUS)), OLD_VERSION);
 }
