@@ -3,7 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
-use thalweg_harness::{Broker, ClosedPort, Signal, get_blocking, run, thalweg, until};
+use rustix::process::Signal;
+use thalweg_harness::{Broker, ClosedPort, get_blocking, run, thalweg, until};
 
 use super::{NEW_VERSION, OLD_VERSION, STATUS, UPGRADE, old, old_program, restart, serve, version};
 use crate::cluster::brokers::{BROKERS, Cluster, in_sync, voters};
