@@ -5,6 +5,10 @@ use thalweg_operations::text::{cleaned, is_odd, lines};
 /// Maximum number of bytes of one read.
 pub(super) const READ_BYTES: usize = 128 * 1024;
 
+/// The first lines of an input, in which a NUL shows binary data. In UTF-16, the NUL of the first
+/// line end may begin the second line. Later lines may have one, as logs do after a crash.
+const LINES_WITHOUT_NUL: u64 = 2;
+
 /// The position of a line in the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LinePosition {
@@ -46,6 +50,12 @@ impl LineChunk {
         if self.is_exact || !is_odd(&self.bytes) {
             return None;
         }
-        self.lines().find(|(_, line)| is_odd(line))
+        self.lines().find(|(position, line)| {
+            if position.line <= LINES_WITHOUT_NUL {
+                is_odd(line)
+            } else {
+                str::from_utf8(line).is_err()
+            }
+        })
     }
 }

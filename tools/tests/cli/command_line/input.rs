@@ -45,6 +45,16 @@ fn files_of_other_systems_give_the_same_records() {
     broker.run(&["produce", "events", "--file", path]).failed(1, &["events.txt", "spreadsheet"]);
 }
 
+/// A log has NULs after a crash, or after its truncation.
+#[test]
+fn nul_in_the_middle_of_a_log_is_published() {
+    let (_folder, broker) = broker();
+    broker.run(&["topic", "create", "logs", "-p", "1"]).good();
+    let log = "first\nsecond\n\0\0\0third\nfourth\n";
+    broker.run_with(&["produce", "logs"], log.as_bytes()).good();
+    assert_eq!(consumed(&broker, "logs", "%v"), log);
+}
+
 /// Text in other encodings and binary data are refused, from a file and from a pipe.
 #[test]
 fn text_in_other_encodings_is_never_stored_silently() {
@@ -58,6 +68,9 @@ fn text_in_other_encodings_is_never_stored_silently() {
     };
     let russian: Vec<u8> = "Привет, мир\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     produce(&russian, &[]).failed(1, &["events.txt", "UTF-16 without", "--format bytes"]);
+    let word: Vec<u8> = "мир\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    produce(&word, &[]).failed(1, &["line 2", "UTF-16 without"]);
+    produce(b"a\nb\n\0c\n\xFF\n", &[]).failed(1, &["line 4"]);
     produce(b"\x89PNG\r\n\x1A\n\0\0", &[]).failed(1, &["events.txt", "not UTF-8 text"]);
     let expected = ["line 2", "iconv -f WINDOWS-1252", "--format bytes"];
     produce(b"ok\ngr\xF6\xDFe\n\xFCber\n", &[]).failed(1, &expected);
