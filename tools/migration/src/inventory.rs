@@ -12,6 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use futures_util::{StreamExt, stream};
 use thalweg_client::{Admin, DescribedTopic, ErrorCode, LeaderEpoch, NewTopic, TopicId};
+use thalweg_operations::cluster::METADATA_VERSION_MIN;
 use thalweg_operations::migration::{
     MigrationState, PROGRESS_GROUP, STATE_TOPIC, Skipped, StateEntryChange, mirror_source,
 };
@@ -26,8 +27,6 @@ use crate::promotions::PromotedTopic;
 use crate::settings::setting;
 use crate::source::{Setting, Source, SourceError, SourceErrorKind, SourceGroup, SourceTopic};
 
-/// The lowest metadata version of a target. An older one would drop the jobs of queues.
-const METADATA_VERSION_MIN: u16 = 8;
 /// The most requests about single topics or groups in flight.
 pub(crate) const REQUESTS_MAX: usize = 16;
 
@@ -133,6 +132,7 @@ impl Inventory {
             ))
             .with_hint("--from names the old cluster, and --broker the new cluster"));
         }
+        // An older target would drop the jobs of queues.
         if target.metadata_version < METADATA_VERSION_MIN {
             return Err(Failure::failed(format!(
                 "mirrors need metadata version {METADATA_VERSION_MIN}, and the target has \

@@ -61,9 +61,7 @@ fn table(
     for line in leaderless {
         console.line(line)?;
     }
-    if let Some(versions) = MetadataVersions::of(cluster) {
-        console.line(&versions.describe())?;
-    }
+    console.line(&MetadataVersions::of(cluster).describe())?;
     if let Some(summary) = moves.filter(|_| cluster.brokers.len() > 1).and_then(balancer_summary) {
         console.line(&summary)?;
     }

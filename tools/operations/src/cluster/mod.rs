@@ -31,4 +31,4 @@ pub use progress::CatchUp;
 pub use racks::{FuturePlacement, rack_warnings, racks_of};
 pub use report::{BugReport, MissingPart};
 pub use status::{BrokerStatus, ClusterStatus, DirectoryStatus};
-pub use versions::MetadataVersions;
+pub use versions::{METADATA_VERSION_MIN, MetadataVersions};

@@ -30,10 +30,9 @@ pub struct ClusterStatus {
     /// The number of partitions that refuse writes with `acks=all`.
     pub partitions_below_min_isr: u32,
     pub topics_with_one_replica: u32,
-    /// Null if the cluster lists no broker.
-    pub metadata_version: Option<u16>,
+    pub metadata_version: u16,
     /// Whether the upgraded brokers can still return to the earlier release.
-    pub can_downgrade: Option<bool>,
+    pub can_downgrade: bool,
     /// `on`, `heal` or `off`. This field and the next two are null without a controller.
     pub balance: Option<String>,
     pub partitions_moving: Option<usize>,
@@ -105,8 +104,8 @@ impl ClusterStatus {
             partitions_under_replicated: cluster.partitions_under_replicated,
             partitions_below_min_isr: cluster.partitions_below_min_isr,
             topics_with_one_replica: cluster.topics_with_one_replica,
-            metadata_version: MetadataVersions::of(cluster).map(|it| it.cluster),
-            can_downgrade: MetadataVersions::of(cluster).map(MetadataVersions::can_downgrade),
+            metadata_version: cluster.metadata_version,
+            can_downgrade: MetadataVersions::of(cluster).can_downgrade(),
             balance: moves.and_then(|it| it.balance.clone()),
             partitions_moving: moves.map(|it| it.moves.len()),
             balancer: moves.and_then(|it| it.balancer.as_ref()).map(ShownBalancer::of),

@@ -2,6 +2,9 @@
 
 use thalweg_client::ClusterDescription;
 
+/// The lowest metadata version that the tools support. The previous release may run with a lower one.
+pub const METADATA_VERSION_MIN: u16 = 8;
+
 /// The metadata version of a cluster, and the versions that its brokers support.
 #[derive(Clone, Copy, Debug)]
 pub struct MetadataVersions {
@@ -13,12 +16,12 @@ pub struct MetadataVersions {
 }
 
 impl MetadataVersions {
-    /// `None` if the cluster lists no broker.
-    pub fn of(cluster: &ClusterDescription) -> Option<Self> {
-        let supported = || cluster.brokers.iter().map(|broker| broker.metadata_version_max);
-        let of_all = supported().min()?;
-        let of_newest = supported().max()?;
-        Some(Self { cluster: cluster.metadata_version, of_all, of_newest })
+    pub fn of(description: &ClusterDescription) -> Self {
+        let cluster = description.metadata_version;
+        let supported = || description.brokers.iter().map(|broker| broker.metadata_version_max);
+        let of_all = supported().min().unwrap_or(cluster);
+        let of_newest = supported().max().unwrap_or(cluster);
+        Self { cluster, of_all, of_newest }
     }
 
     /// Whether a broker runs a release whose metadata version the cluster does not use yet.

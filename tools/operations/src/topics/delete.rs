@@ -15,7 +15,7 @@ use thalweg_units::timestamp;
 use super::count::RecordCount;
 use super::units::readable_value;
 use crate::clock::wall_clock;
-use crate::cluster::FullDisks;
+use crate::cluster::{FullDisks, METADATA_VERSION_MIN};
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::preview::{Fingerprint, Preview};
@@ -111,6 +111,9 @@ impl TopicDeletionPreview {
     /// Takes the outlook from the topic's settings and the disks; `None` if they are unknown.
     /// Unlike a trial, this leaves no request to delete in the audit log.
     pub async fn estimated(admin: &Admin, topic: &DescribedTopic) -> Option<Self> {
+        if admin.describe_cluster().await.ok()?.metadata_version < METADATA_VERSION_MIN {
+            return None;
+        }
         let final_deletion =
             |outlook: &str| Self { outlook: outlook.to_owned(), is_final: true, ..Self::of(topic) };
         let setting = topic.configs.iter().find(|config| config.key == TRASH_MS)?;
