@@ -15,7 +15,7 @@ endif
 ifdef MINUTES
 export MINUTES
 endif
-# The workers of each broker that does not set `worker_threads`. Tokio's variable also reaches brokers of earlier releases.
+# The workers of each broker that does not set `worker_threads`. Tokio's variable also reaches brokers of the previous release.
 ifdef THREADS
 export TOKIO_WORKER_THREADS := $(THREADS)
 endif

@@ -71,8 +71,6 @@ row_queues() {
     embedded queue --only latency,keys,stuck-key --duration "${round_ms}ms" --records $((records / 2)) \
         --stuck-records $((records * 10))
     write=$(field "control: a single synced write, p50" value)
-    # Release 0.4.0 has no control with a pause.
-    grep -q "control: $paused" "$work/report.json" || paused="a single synced write"
     ordered=$(field "1,000 jobs, 100,000 keys in order" value)
     comparison_with_controls
     compare "a record of one ordered key: p50, µs" "$(field "a record of one key, p50" value)" "a synced write" "$write"

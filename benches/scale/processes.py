@@ -20,8 +20,8 @@ from wire import Connection
 THALWEG = os.environ["THALWEG"]
 # Without the user's settings and contexts.
 ENVIRONMENT = {"XDG_CONFIG_HOME": tempfile.gettempdir()}
-# Earlier releases have lower defaults, and can be measured only with these limits.
-LIMITS = ["limits.partitions_max=200000", "limits.connections_per_address_max=10000"]
+# All clients of a measurement connect from one address.
+LIMITS = ["limits.connections_per_address_max=10000"]
 # Below the ports of outgoing connections, so that a port stays free while its broker is down.
 UNTRIED_PORTS = iter(random.sample(range(20_000, 32_000), 12_000))
 

@@ -751,7 +751,7 @@ macro_rules! messages {
                 writer.into_bytes()
             }
 
-            /// Decodes a message from a broker of this or an earlier release.
+            /// Decodes a message from a broker of this or the previous release.
             pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
                 let mut reader = Reader::new(bytes);
                 let what = concat!("metadata version of a ", stringify!($name));

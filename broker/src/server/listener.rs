@@ -354,7 +354,6 @@ fn report(
             if !is_new {
                 tracing::debug!(%peer, reason = %closed, "connection closed");
             } else if let Some(suppressed) = listener.log_limiter.permit(now) {
-                // JSON logs of earlier releases have this name.
                 tracing::warn!(%peer, reason = %closed, suppressed, "connection closed");
             }
         }

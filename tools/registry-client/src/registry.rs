@@ -48,7 +48,7 @@ struct IdInContext {
 
 #[derive(Deserialize)]
 struct DocumentOfSubject {
-    subject: Option<String>,
+    subject: String,
     #[serde(flatten)]
     document: Document,
 }
@@ -176,13 +176,12 @@ impl Registry {
         }
         if let Some((topic, part)) = owner {
             let path = format!("{}?subject={}", path_of(schema), escaped(&part.subject(topic)));
-            // A leader of release 0.3 names no subject, and looks only in the default context.
             match self.get(&path).await {
-                Ok(DocumentOfSubject { subject: Some(subject), document }) => {
+                Ok(DocumentOfSubject { subject, document }) => {
                     return Ok((split_context(&subject).0.to_owned(), document));
                 }
                 Err(error) if !matches!(error.status(), Some(403 | 404)) => return Err(error),
-                _ => {}
+                Err(_) => {}
             }
         }
         let (context, _) = self.locate(schema, owner.map(|(topic, _)| topic)).await?;

@@ -579,7 +579,7 @@ fn offsets(
             if let Some(log) = logs.as_mut().and_then(|logs| logs.get_mut(&topic_partition)) {
                 offset = log.limit_start(offset);
                 entries = entries.map(|entries| log.limit_entries(&entries));
-                // Below metadata version 6, an export has no entries, and waits for no comparison.
+                // Without entries, the start may not have been compared with the log.
                 if entries.is_none() {
                     log.add_uncompared(&described.group, offset, leader_epoch);
                 }

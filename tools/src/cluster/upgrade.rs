@@ -3,7 +3,7 @@
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::{Admin, ClusterUpgrade};
-use thalweg_cluster::{METADATA_VERSION_MIN, SHARE_DISKS};
+use thalweg_cluster::SHARE_DISKS;
 use thalweg_command::console::Console;
 use thalweg_config::{Defaults, TRASH_MS};
 use thalweg_operations::failure::Failure;
@@ -86,10 +86,8 @@ impl UpgradeArgs {
             admin.upgrade_cluster().await?;
         }
         // Data of an older release has both switched off, however its version was raised.
-        if former >= METADATA_VERSION_MIN || raises {
-            offer_trash(&admin, console).await;
-            offer_sharing(&admin, console).await;
-        }
+        offer_trash(&admin, console).await;
+        offer_sharing(&admin, console).await;
         if console.is_json() {
             let raised = UpgradeReport {
                 former_metadata_version: former,

@@ -93,8 +93,6 @@ variants! {
     }
 }
 
-impl AccessEdit {}
-
 /// Plans lists of edits in order. Each list takes effect completely or not at all; its result is
 /// the ACLs that it removes.
 pub(crate) fn alter_access(

@@ -159,8 +159,8 @@ impl Image {
 /// How a request changes the replication factor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FactorChange {
-    /// The partitions have their new replicas when the request returns, as clients of earlier
-    /// releases expect.
+    /// The partitions have their new replicas when the request returns. Brokers use this only for
+    /// changes without a factor.
     AtOnce,
     /// The request starts moves. Without a number, it makes the factor automatic.
     ByMoves,

@@ -28,7 +28,7 @@ fields! {
 }
 
 /// The names of topics that were deleted for good or renamed. A topic in the trash keeps its
-/// public name, so it is not listed. Empty below metadata version 8.
+/// public name, so it is not listed. Stored entries from before metadata version 8 add none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct FormerNames {
     highest_epochs: SharedMap<TopicName, LeaderEpoch>,

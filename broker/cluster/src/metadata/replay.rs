@@ -422,7 +422,7 @@ impl Image {
             self.tiering.forget(id, topic.partition_ids());
         }
         self.remember_name(&topic);
-        // Older releases cannot read a record of deleted topics.
+        // Stored entries of the first version must give the same image as they did then.
         if self.metadata_version >= SEVERAL_BROKERS_SINCE {
             self.remember_deleted(&[id]);
         }

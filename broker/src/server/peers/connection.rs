@@ -23,8 +23,7 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use super::hello::PeerIdentity;
 use super::versions::PeerVersions;
 
-/// Requests in flight, unless a link allows more. Brokers of earlier releases read no more than
-/// that.
+/// Requests in flight, unless a link allows more.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
 
 /// The time for the answer to a ping, beyond two round trips. The checks round it up.

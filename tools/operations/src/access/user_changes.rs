@@ -238,12 +238,8 @@ pub fn remove_user<'a>(admin: &'a Admin, user: &'a str) -> BoxFuture<'a, Changed
         check_changeable(user)?;
         let mut acls = admin.list_acls(AclFilter::of_user(user)).await?;
         let lasting = lasting_denials(user, &acls);
-        // A controller of release 0.2.0 removes the denials with their user.
-        let denials =
-            acls.extract_if(.., |acl| acl.permission == Permission::Deny).map(AccessChange::AddAcl);
-        let changes = std::iter::once(AccessChange::RemoveUser { user: user.to_owned() })
-            .chain(denials)
-            .collect();
+        acls.retain(|acl| acl.permission != Permission::Deny);
+        let changes = vec![AccessChange::RemoveUser { user: user.to_owned() }];
         match (alter(admin, changes, acls).await, lasting) {
             (Ok(mut removed), lasting) => {
                 removed.warnings.extend(lasting);

@@ -44,7 +44,7 @@ impl FieldTest {
         let FieldComparison { path, operator, value, .. } = &self.comparison;
         let is_plain = *operator == Operator::Equal && !path.split('.').any(|name| name == "*");
         match self.literal.clone() {
-            // Brokers of earlier releases can test such a field, too.
+            // Both readings are the same, so one test is enough.
             Some(literal) if is_plain && (&literal.0, &literal.1) == (path, value) => {
                 filter.field(path, value)
             }

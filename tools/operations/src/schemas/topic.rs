@@ -30,7 +30,7 @@ struct Fault {
     id: Option<i64>,
 }
 
-/// A leader of release 0.3 lacks the route.
+/// Other registries lack the route.
 async fn faults(registry: &Registry, query: &str) -> Result<Vec<Fault>, Failure> {
     Ok(registry.find(&format!("/faults{query}")).await?.unwrap_or_default())
 }

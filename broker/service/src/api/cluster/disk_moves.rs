@@ -26,7 +26,7 @@ pub type OrderResults = Vec<Result<(), DiskMoveRefusal>>;
 
 impl From<DiskMoveRefusal> for Failure {
     fn from(refusal: DiskMoveRefusal) -> Self {
-        Self::new(refusal.code(), refusal.to_string())
+        Self::new(DiskMoveRefusal::CODE, refusal.to_string())
     }
 }
 

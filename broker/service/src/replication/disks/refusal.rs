@@ -43,9 +43,5 @@ pub enum DiskMoveRefusal {
 
 impl DiskMoveRefusal {
     /// The code for clients. A repetition would be refused, too.
-    pub const fn code(&self) -> ErrorCode {
-        match self {
-            _ => ErrorCode::InvalidPlacement,
-        }
-    }
+    pub const CODE: ErrorCode = ErrorCode::InvalidPlacement;
 }

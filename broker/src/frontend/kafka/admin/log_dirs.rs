@@ -53,7 +53,8 @@ fn moved(
         results.push(MovedTopic { topic_name: topic.name, partitions: partitions.collect() });
     }
     let refusals = result.iter().flatten().filter_map(|result| result.as_ref().err());
-    let codes = refusals.map(DiskMoveRefusal::code).chain(result.as_ref().err().map(|it| it.code));
+    let codes =
+        refusals.map(|_| DiskMoveRefusal::CODE).chain(result.as_ref().err().map(|it| it.code));
     Reply::new(codes.collect(), AlterReplicaLogDirsResponse { results, ..Default::default() })
 }
 
