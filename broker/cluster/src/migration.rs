@@ -13,8 +13,8 @@
 //! | is older | a time | no | start; the first registration migrates |
 //!
 //! A sole controller needs no other broker for the migration, so it also waits for those whose
-//! release it does not know: as long as one refuses the handshake, and for [`SILENCE_MAX`] if one is
-//! silent, because it may never return. If a broker starts late with an earlier release,
+//! release it does not know: as long as one refuses the handshake, and for [`SILENCE_MAX`] if one
+//! is silent, because it may never return. If a broker starts late with an earlier release,
 //! [`check_peer`] keeps it from being the controller or the majority of this broker.
 
 use std::time::Duration;
@@ -79,8 +79,8 @@ pub enum MigrationError {
     RefusingPeer { broker: BrokerId, refusal: String },
     /// Another broker may be stopped, or only be unreachable for a moment.
     #[error(
-        "the metadata needs a migration, but broker {broker} has not answered, and may still run an \
-         earlier release. The migration begins after {seconds} s without an answer",
+        "the metadata needs a migration, but broker {broker} has not answered, and may still run \
+         an earlier release. The migration begins after {seconds} s without an answer",
         seconds = SILENCE_MAX.as_secs()
     )]
     SilentPeer { broker: BrokerId },

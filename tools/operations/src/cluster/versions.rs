@@ -2,7 +2,7 @@
 
 use thalweg_client::ClusterDescription;
 
-/// The lowest metadata version that the tools support. The previous release may run with a lower one.
+/// The lowest metadata version that the tools support. The previous release may run below it.
 pub const METADATA_VERSION_MIN: u16 = 8;
 
 /// The metadata version of a cluster, and the versions that its brokers support.
