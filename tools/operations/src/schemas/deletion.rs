@@ -17,7 +17,7 @@ pub struct SchemaDeletion {
 }
 
 impl SchemaDeletion {
-    /// Without a choice of `permanent`, the deletion is permanent if the soft deletion has happened.
+    /// Without a choice of `permanent`, only what is soft-deleted is deleted permanently.
     pub fn preview<'a>(
         registry: &'a Registry,
         name: &'a VersionName,

@@ -245,16 +245,18 @@ pub(super) fn table(viewer: &Viewer, acls: &[&ShownAcl], path: &str, page: Optio
         return html! { p #acls .dim { "There are no ACLs. Roles add the ACLs that clients usually need." } };
     }
     let paging = Paging::new(page, acls.len());
+    let has_several_users = path == "/acls";
     html! {
         div.scroll { table #acls {
             thead { tr {
-                th { "User" } th { "Permission" } th { "Operation" } th { "Resource" }
+                @if has_several_users { th { "User" } }
+                th { "Permission" } th { "Operation" } th { "Resource" }
                 th.grow { "Name" } th { "Host" } td {}
             } }
             tbody { @for acl in paging.slice(acls) {
                 @let is_denial = acl.permission == Permission::Deny.name();
                 tr {
-                    td.mono.wraps { a href=(links::user(&acl.user)) { (ui::name(&acl.user)) } }
+                    @if has_several_users { td.mono.wraps { (ui::link(&links::user(&acl.user), &acl.user)) } }
                     td { (ui::badge(if is_denial { Tone::Warn } else { Tone::Plain }, acl.permission)) }
                     td { (acl.operation) }
                     td { (acl.resource) }

@@ -150,8 +150,8 @@ async fn delete(
     });
     let last_line = html! {
         p {
-            a #show-users href="/users" { "Show all users" }
-            span.dim { " A name stays in that list while it has denials." }
+            a #show-users href="/users" { "Show all users" } ". "
+            span.dim { "A name stays in that list while it has denials." }
         }
     };
     Ok(frame::report_page(&viewer, &name, &Ok(done), &last_line))
