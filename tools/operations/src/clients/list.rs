@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use thalweg_client::{Admin, ClientListing, ClientQuery, ClientUsage, ListedClient};
+use thalweg_protocol::access::HTTP_CLIENT_ID;
 
 use super::shown::ShownClient;
 use crate::failure::Failure;
@@ -20,9 +21,6 @@ const OF_TOPIC_MAX: Duration = Duration::from_secs(3);
 
 /// The most clients of each broker in that description.
 const OF_TOPIC_CLIENTS_MAX: u32 = 100;
-
-/// The client id of the HTTP API and the console, and so of their callers.
-pub const HTTP_CLIENT_ID: &str = "thalweg-http";
 
 /// The client id of the commands.
 pub const CLI_CLIENT_ID: &str = "thalweg-cli";

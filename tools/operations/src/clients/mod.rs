@@ -6,9 +6,6 @@ mod list;
 mod shown;
 
 pub(crate) use list::arranged;
-pub use list::{
-    CLI_CLIENT_ID, ClientList, ClientOrder, ClientSelection, Grouping, HTTP_CLIENT_ID, list,
-    of_topic,
-};
+pub use list::{CLI_CLIENT_ID, ClientList, ClientOrder, ClientSelection, Grouping, list, of_topic};
 pub(crate) use shown::rate;
 pub use shown::{ShownClient, ShownRefusal};
