@@ -90,9 +90,12 @@ def add_change_and_delete_a_user(scene: Scene) -> None:
     submit(scene, "#roles-submit")
     expect("the user may write", ("write", "orders") in acls(), True)
     submit(scene, "#user-block")
+    browser.see("#losses", "denies user ada everything")
+    submit(scene, "#confirm")
     browser.see("#user-summary", "blocked")
     browser.fill("#delete-confirm", "ada")
     submit(scene, "#delete-submit")
+    browser.see("#done", "deleted")
     remaining = scene.cluster.json("acl", "list", "ada")[0]
     permissions = {it["permission"] for it in remaining}
     expect("the deleted user has only denials", permissions, {"deny"})
@@ -110,6 +113,8 @@ def add_and_remove_an_acl(scene: Scene) -> None:
     submit(scene, "#acl-submit")
     expect("the names in the ACLs", names(), ["audit."])
     submit(scene, "#acls tr:has(a[href='/users/auditor']) .remove")
+    expect("the names before the answer", names(), ["audit."])
+    submit(scene, "#confirm")
     expect("the names in the ACLs", names(), [])
 
 
