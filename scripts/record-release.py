@@ -38,6 +38,7 @@ from pathlib import Path
 from typing import Any, Self
 
 import confluent_kafka as kafka  # type: ignore[import-not-found, unused-ignore]
+from confluent_kafka import admin
 
 ARCHIVES = Path(__file__).resolve().parent.parent / "tools/tests/golden/recordings"
 TIMEOUT_S = 180
@@ -82,6 +83,7 @@ class Topic:
     # The next offset of each partition, once no transaction is open.
     ends: list[int]
     records: list[Record] = field(default_factory=list)
+    is_mirror: bool = False
 
 
 @dataclass
@@ -251,11 +253,11 @@ class Brokers:
         return settings
 
     def files(self, pattern: str) -> list[Path]:
-        return list(self.root.glob(f"broker-*/*/{pattern}"))
+        return list(self.root.glob(f"broker-*/{pattern}"))
 
     def logs_contain(self, text: str) -> bool:
         try:
-            return any(text.encode() in file.read_bytes() for file in self.files("*.log"))
+            return any(text.encode() in file.read_bytes() for file in self.files("*/*.log"))
         except FileNotFoundError:
             return True
 
@@ -284,6 +286,10 @@ class Recorder:
     def alter(self, name: str, settings: dict[str, str]) -> None:
         self.run("topic", "alter", name, *options("--config", settings))
         self.contents.topics[name].settings |= settings
+
+    def purge(self, name: str) -> None:
+        self.run("topic", "delete", name, "--yes", *["--purge"] * self.since("0.5.0"))
+        del self.contents.topics[name]
 
     def note(self, name: str, record: Record, partition: int = 0) -> None:
         topic = self.contents.topics[name]
@@ -348,11 +354,10 @@ class Recorder:
         self.create("large", 1, {"durability": "replicated"})
         self.publish("large", self.numbered("large", 80, padding=1000), "--batch-bytes", "8KiB")
         if self.since("0.2.0"):
-            until("the keys are indexed", lambda: self.brokers.files("*.keys"))
+            until("the keys are indexed", lambda: self.brokers.files("*/*.keys"))
         self.create("deleted")
         self.publish("deleted", self.numbered("deleted", 2))
-        self.run("topic", "delete", "deleted", "--yes", *["--purge"] * self.since("0.5.0"))
-        del self.contents.topics["deleted"]
+        self.purge("deleted")
 
     def fill_compacted(self) -> None:
         settings = {"cleanup.policy": "compact", "delete.retention.ms": str(CENTURY_MS)}
@@ -379,7 +384,8 @@ class Recorder:
                 metadata = f"{protocol} at {offset}"
                 position = kafka.TopicPartition("events", partition, offset, metadata)
                 consumer.commit(offsets=[position], asynchronous=False)
-                self.commit(protocol, "events", partition, offset, metadata)
+                # This client also sends the zero byte that ends a string in C.
+                self.commit(protocol, "events", partition, offset, metadata + "\0")
             consumer.close()
 
     def commit(self, group: str, topic: str, partition: int, offset: int, text: str = "") -> None:
@@ -395,7 +401,7 @@ class Recorder:
         topic.records = [it for it in topic.records if it.partition != 0 or it.offset >= 8]
         if len(self.brokers.ports) > 1:
             self.run("cluster", "move", "events:1", "--to", "3,1", "--wait", "--yes")
-        settings = {"balance": "heal", "heal_after_ms": "7200000"}
+        settings = {"balance": "heal", "heal_after_ms": "2h"}
         if self.since("0.3.0"):
             settings["topic_defaults.max.message.bytes"] = "2000000"
         if self.since("0.6.0"):
@@ -441,6 +447,7 @@ class Recorder:
             recorder.publish("mirrored", recorder.numbered("mirrored", 5))
             self.run("migrate", "--from", source.addresses, "--once", "--skip", "acls,quotas")
         self.contents.topics["mirrored"] = recorder.contents.topics["mirrored"]
+        self.contents.topics["mirrored"].is_mirror = True
 
     def fill_schemas(self) -> None:
         fields: list[dict[str, object]] = [{"name": "id", "type": "int"}]
@@ -478,18 +485,19 @@ class Recorder:
         settings["errors.deadletterqueue.topic.name"] = "dead-mails"
         create = ["queue", "create", "mailers", "--topic", "mails", "--ordered", "--attempts", "7"]
         self.run(*create, "--dead-letter-topic", "dead-mails")
+        date = DUE_AT_TEXT if self.since("0.5.0") else str(DUE_AT)
         jobs = [
             Record("ann", "accept the first"),
-            Record("bob", "delayed by a number", [("thalweg.deliver.at", str(DUE_AT))]),
+            Record("bob", "delayed", [("thalweg.deliver.at", str(DUE_AT))]),
             Record("eve", "reject"),
             Record("joe", "accept the second"),
-            Record("kim", "delayed by a date", [("thalweg.deliver.at", DUE_AT_TEXT)]),
+            Record("kim", "also delayed", [("thalweg.deliver.at", date)]),
             Record("bob", "blocked by its key"),
         ]
         self.publish("mails", jobs)
-        self.work(3)
+        self.work([0, 2, 3])
         self.publish("mails", [Record("lee", "fail")])
-        self.work(1)
+        self.work([6])
         self.publish("mails", [Record("max", "ready")])
         until("the letter is written", lambda: self.run("consume", "dead-mails"))
         letters = self.contents.topics["dead-mails"]
@@ -507,9 +515,14 @@ class Recorder:
             settings["share.paused"] = "true"
         self.contents.queues["mailers"] = Queue("mails", settings, unfinished)
 
-    def work(self, count: int) -> None:
-        worker = 'case "$(cat)" in accept*) exit 0 ;; reject) exit 65 ;; *) exit 1 ;; esac'
-        self.run("work", "mailers", "--count", str(count), tail=["--", "sh", "-c", worker])
+    def work(self, offsets: list[int]) -> None:
+        """Runs the next jobs, whose values say how they end."""
+        worker = 'echo "$THALWEG_OFFSET"; '
+        worker += 'case "$(cat)" in accept*) exit 0 ;; reject) exit 65 ;; *) exit 1 ;; esac'
+        count = str(len(offsets))
+        printed = self.run("work", "mailers", "--count", count, tail=["--", "sh", "-c", worker])
+        if sorted(map(int, printed.split())) != offsets:
+            sys.exit(f"the worker has got the jobs {printed.split()} instead of {offsets}")
 
     def fill_tiered(self) -> None:
         settings = {"remote.storage.enable": "true", "local.retention.bytes": "1"}
@@ -525,6 +538,23 @@ class Recorder:
             self.run("topic", "delete", name, "--yes")
         self.run("trash", "restore", "restored")
         self.contents.trash["trashed"] = self.contents.topics.pop("trashed")
+
+    def force_snapshot(self) -> None:
+        """Writes long settings, until each broker replaces its metadata log by a snapshot."""
+        self.create("padded")
+        client = admin.AdminClient(self.brokers.kafka_settings())
+        for number in range(1000):
+            if len(self.brokers.files("metadata/*.snapshot")) >= len(self.brokers.ports):
+                self.purge("padded")
+                return
+            entry = admin.ConfigEntry(
+                "leader.replication.throttled.replicas",
+                "0:1," * 8000 + f"0:{number}",
+                incremental_operation=admin.AlterConfigOpType.SET,
+            )
+            topic = admin.ConfigResource("topic", "padded", incremental_configs=[entry])
+            client.incremental_alter_configs([topic])[topic].result(TIMEOUT_S)
+        sys.exit(f"the brokers in {self.brokers.folder} have written no snapshot")
 
     def append(self) -> None:
         """Adds records and commits, as each run of the brokers does."""
@@ -600,6 +630,8 @@ class Recorder:
         self.run("backup", "create", str(self.brokers.root / "backup"))
         self.backup = copy.deepcopy(self.contents)
         self.backup.trash = {}
+        for topic in self.backup.topics.values():
+            topic.is_mirror = False
         for queue in self.backup.queues.values():
             if not self.since("0.4.0"):
                 # Such a backup has only the offset of the oldest unfinished job.
@@ -636,7 +668,7 @@ class Recorder:
 
 
 def without_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:
-    return entry.replace(uid=0, gid=0, uname="", gname="")
+    return entry.replace(uid=0, gid=0, uname="", gname="", deep=False)
 
 
 def record(release: Release, brokers: Brokers, name: str) -> None:
@@ -652,6 +684,7 @@ def record(release: Release, brokers: Brokers, name: str) -> None:
         recorder.archive(f"{name}-stopped")
     brokers.release = release
     brokers.start()
+    recorder.force_snapshot()
     recorder.append()
     recorder.back_up()
     if is_upgraded:

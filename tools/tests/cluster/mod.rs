@@ -56,6 +56,7 @@
 //! - `upgrade`: Brokers of this and of the earlier release run in one cluster, and can be
 //!   downgraded until the metadata version is raised. A cluster goes from open to enforced without
 //!   a failed send.
+//! - `recordings`: The data folders, backups and stores that each release has written open whole.
 //! - `failover`: Writes continue after each of these faults; prints how soon.
 //!
 //! `N` is the number of faults in `chaos`, `leaders`, `registry`, `standby` and `failover`, and
@@ -93,6 +94,7 @@ mod passing_topics;
 mod power_cut;
 mod racks;
 mod readers;
+mod recordings;
 mod registry;
 mod removal;
 mod restored;
