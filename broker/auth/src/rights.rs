@@ -99,8 +99,8 @@ impl Rights {
         !self.is_restricted() || self.is_granted(image, operation, resource)
     }
 
-    /// Whether the caller may carry out the operation on at least one resource of a kind, which need
-    /// not exist. Audits nothing.
+    /// Whether the caller may carry out the operation on at least one resource of a kind, which
+    /// need not exist. Audits nothing.
     pub fn allows_on_any(&self, image: &Image, operation: Operation, kind: ResourceKind) -> bool {
         let user = self.identity.subject();
         let comes_from_cluster = kind == ResourceKind::Topic
