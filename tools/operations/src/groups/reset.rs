@@ -136,7 +136,7 @@ impl ResetPartition {
     fn of(planned: &PlannedReset, to: ResetTo, details: Option<&GroupDetails>) -> Self {
         let after = planned.after.get();
         let of_group = |before: Offset| {
-            ResetEffect::of_group(before.max(planned.log_start).min(planned.high_watermark).get(), after)
+            ResetEffect::of_group(before.max(planned.log_start).min(planned.log_end).get(), after)
         };
         let of_queue = details.and_then(|details| queue_effect(details, planned));
         Self {
@@ -145,7 +145,7 @@ impl ResetPartition {
             before: planned.before.map(Offset::get),
             after,
             log_start: planned.log_start.get(),
-            high_watermark: planned.high_watermark.get(),
+            high_watermark: planned.log_end.get(),
             note: note(planned, to),
             effect: of_queue.or_else(|| planned.before.map(of_group)),
         }
