@@ -2,6 +2,7 @@
 
 use thalweg_harness::{Broker, until_blocking};
 
+use super::groups::confirmed;
 use super::html::text;
 use super::{Http, line, publish_numbers};
 use crate::cli::access::{ADMIN_PASSWORD, Secured};
@@ -93,7 +94,7 @@ fn queue_with_hidden_topics_says_so() {
     assert!(page.contains("may not describe") && !page.contains("secret"), "{page}");
     assert_eq!(mailer.get("/groups/mail/letters").status, 403);
     assert_eq!(mailer.form("/groups/mail/pause", &[]).status, 403);
-    assert!(mailer.form("/groups/mail/retry", &[("job", "events:0/0")]).status >= 400);
+    assert!(confirmed(&mailer, "/groups/mail/retry", &[("job", "events:0/0")]).status >= 400);
     let jobs = secured.run("queue jobs mail --output json").good().json();
     assert_eq!(jobs["jobs"][0]["state"], "delayed");
 }
