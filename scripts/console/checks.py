@@ -48,9 +48,10 @@ def another_user_sees_only_its_topics(scene: Scene) -> None:
     browser.see("#topics", "orders")
     expect("the forbidden topic is shown", "salaries" in browser.texts("body")[0], False)
     scene.open("/topics/orders/publish")
+    browser.see("#publish-submit:disabled")
     browser.fill("#publish-value", "forbidden")
     with scene.refused(403), browser.loading():
-        browser.click("#publish-submit")
+        browser.evaluate("() => document.querySelector('#publish-form').requestSubmit()")
     browser.see("#form-error")
 
 
@@ -280,7 +281,7 @@ def page_notices_the_end_of_its_broker(scene: Scene) -> None:
     expect("a claim of health", "healthy" in browser.texts("main")[0], False)
     link = browser.evaluate("() => document.querySelector('#verdict a').href")
     expect("the link to another console", link, f"{scene.cluster.console(1)}/")
-    expect("the faults", faults(browser, "document.querySelector('#offline').remove()"), [])
+    expect("the faults", faults(browser) + barriers(browser), [])
     browser.open("about:blank")
     # The browser has reported each failed update.
     browser.problems.clear()

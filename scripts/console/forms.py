@@ -42,9 +42,9 @@ def change_a_field_after_the_preview(scene: Scene) -> None:
     browser.fill("#schema-subject", "previewed-value")
     browser.fill("#schema-text", '"string"')
     submit(scene, "#schema-check")
-    browser.see("#done", "compatible")
+    browser.see("[data-preview-of]", "Nothing was compared")
     browser.fill("#schema-text", '"long"')
-    browser.until("no result", "() => !document.querySelector('#done').checkVisibility()")
+    browser.until("no result", "() => document.querySelector('[data-preview-of]').hidden")
 
 
 def publish_the_example_of_a_schema(scene: Scene) -> None:

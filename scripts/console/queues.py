@@ -51,7 +51,8 @@ def free_a_stuck_key(scene: Scene) -> None:
     browser.see("#diagnosis[data-cause=held-by-key]", "1 dead job")
     check_the_layout(scene)
     follow(scene, "#show-jobs")
-    expect("the blocking key", browser.texts(f"{stuck} .key"), ["ann"])
+    key_and_error = "ann\nLast error: exit code 1: mailbox is full"
+    expect("the blocking key", browser.texts(f"{stuck} .key"), [key_and_error])
     expect("its attempts and blocked jobs", browser.texts(f"{stuck} .num"), ["1", "2"])
     check_the_layout(scene)
     follow(scene, f"{stuck} .retry")

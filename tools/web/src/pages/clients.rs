@@ -214,6 +214,6 @@ fn topics(client: &ShownClient) -> Html {
         @if let Some(first) = client.topics.first() {
             a href={ (links::topic(first)) "?tab=clients" } { (ui::name(first)) }
         }
-        @if client.topics.len() > 1 { " and more" }
+        @if client.topics.len() > 1 { small.below { "and more" } }
     }
 }
