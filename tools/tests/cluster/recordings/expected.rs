@@ -20,9 +20,9 @@ pub struct Expected {
     /// Whether the brokers have demanded logins.
     pub is_secured: bool,
     pub data: Contents,
-    /// What a restore brings back, if the release has backups.
+    /// The result of a restore, if the release has backups.
     pub backup: Option<Contents>,
-    /// What an attach brings back, if the release has tiered topics.
+    /// The result of an attach, if the release has tiered topics.
     pub store: Option<Contents>,
 }
 

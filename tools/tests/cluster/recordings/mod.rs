@@ -1,4 +1,4 @@
-//! What any release has stored opens whole in this build.
+//! The stored data of every release opens whole in this build.
 //!
 //! A *recording* is an archive in `tools/tests/golden/recordings/`, which
 //! `scripts/record-release.py` has made with the binary of a release. It has the data folders of
@@ -14,4 +14,4 @@ mod session;
 mod stored;
 mod upgrade;
 
-pub use recording::{Recording, Running};
+pub use recording::{ReadyBrokers, Recording};

@@ -26,7 +26,7 @@ pub struct Recording {
 }
 
 /// Brokers that are ready. They are killed on drop.
-pub struct Running {
+pub struct ReadyBrokers {
     pub brokers: Vec<Broker>,
     pub session: Session,
 }
@@ -127,28 +127,28 @@ impl Recording {
     }
 
     /// Starts all brokers together with this build, and waits until they are ready.
-    pub fn start(&self) -> Running {
+    pub fn start(&self) -> ReadyBrokers {
         self.start_with(&[])
     }
 
     /// Like [`Self::start`], with these environment variables.
-    pub fn start_with(&self, variables: &[(&str, String)]) -> Running {
+    pub fn start_with(&self, variables: &[(&str, String)]) -> ReadyBrokers {
         let launch = |index| {
             self.launch(self.serve(thalweg(), index).envs(variables.iter().cloned()), index)
         };
         let mut brokers: Vec<Broker> = (0..self.broker_count()).map(launch).collect();
         brokers.iter_mut().for_each(Broker::wait_until_ready);
-        Running { brokers, session: self.session() }
+        ReadyBrokers { brokers, session: self.session() }
     }
 
     /// Starts a single broker of another cluster in this folder, with the recording's store.
-    pub fn start_other(&self, folder: &str, variables: &[(&str, String)]) -> Running {
+    pub fn start_other(&self, folder: &str, variables: &[(&str, String)]) -> ReadyBrokers {
         let data = self.path(folder);
         let mut command = self.serve_at(thalweg(), "127.0.0.1:0");
         command.arg("--data-dir").arg(&data).envs(variables.iter().cloned());
         let broker = Broker::spawn(&mut command, &data);
         let session = Session::new(broker.address.clone(), self.expected.is_secured);
-        Running { brokers: vec![broker], session }
+        ReadyBrokers { brokers: vec![broker], session }
     }
 }
 

@@ -11,7 +11,7 @@ use thalweg_harness::{Turn, run, say, thalweg, until_blocking};
 use super::expected::{Contents, StoredRecord};
 use super::jobs;
 use super::session::Session;
-use super::{Recording, Running};
+use super::{ReadyBrokers, Recording};
 
 const TEN_YEARS_S: i64 = 10 * 365 * 24 * 3600;
 
@@ -158,7 +158,7 @@ fn restore_backup(recording: &Recording, variables: &[(&str, String)]) {
     compare_and_use(&recording.start_other("restored", variables).session, &contents);
 }
 
-fn raise_and_stop(mut running: Running, recorded_version: u16) {
+fn raise_and_stop(mut running: ReadyBrokers, recorded_version: u16) {
     if recorded_version < METADATA_VERSION {
         running.session.retry(&["cluster", "upgrade"]);
     }
