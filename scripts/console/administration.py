@@ -131,17 +131,6 @@ def set_and_remove_a_quota(scene: Scene) -> None:
     expect("the limits", limits(), [])
 
 
-def sidebar_notices_the_end_of_its_broker(scene: Scene) -> None:
-    """Kills the broker that serves the console, so no step can follow."""
-    scene.open("/")
-    scene.cluster.brokers[1].process.kill()
-    scene.browser.see("#offline")
-    scene.browser.see("#health", "Unknown")
-    scene.browser.open("about:blank")
-    # The browser has reported each failed update.
-    scene.browser.problems.clear()
-
-
 TOPICS_AND_BROKERS = [
     shorten_the_retention,
     delete_records_and_add_partitions,
