@@ -13,7 +13,10 @@ use crate::Failure;
 
 pub(super) async fn is_super_user(admin: &Admin, user: &str) -> Result<bool, Failure> {
     let cluster = ResourceKind::Cluster;
-    Ok(admin.explain_access(user, &[], Operation::Alter, cluster, CLUSTER_NAME, None).await?.super_user)
+    Ok(admin
+        .explain_access(user, &[], Operation::Alter, cluster, CLUSTER_NAME, None)
+        .await?
+        .super_user)
 }
 
 pub(super) fn refuse_denials_of_admin(acls: &[Acl]) -> Result<(), Failure> {

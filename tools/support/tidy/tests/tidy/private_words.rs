@@ -80,7 +80,11 @@ pub(crate) fn used(files: &[Source]) -> Vec<String> {
         }
         complaints.extend(complaint(path, path).map(|complaint| format!("{path}: {complaint}")));
         for (line, number) in file.text.lines().zip(1..) {
-            complaints.extend(complaint(path, line).map(|text| format!("{path}:{number}: {text}")));
+            // The changelog quotes the names that a release has replaced.
+            let step = if path == "CHANGELOG.md" { 2 } else { 1 };
+            let line = line.split('`').step_by(step).collect::<Vec<_>>().join("`");
+            complaints
+                .extend(complaint(path, &line).map(|text| format!("{path}:{number}: {text}")));
         }
     }
     complaints
@@ -128,6 +132,7 @@ fn private_word_is_found_in_each_form() {
     assert_eq!(count("client/src/upkeep.rs", ""), 1);
     assert_eq!(count("README.md", "In doubt, keep it.\nAn impatient client."), 2);
     assert_eq!(count("README.md", "The Redoubt Volcano has no recourse."), 0);
+    assert_eq!(count("CHANGELOG.md", "`Admin::survey` is gone.\nA survey is gone."), 1);
     assert_eq!(count("scripts/a.sh", "PATIENCE=20"), 0);
 }
 

@@ -8,7 +8,9 @@ use serde::Deserialize;
 use thalweg_client::access::Operation;
 use thalweg_client::{ConfigSource, DescribedTopic, TopicLimits};
 use thalweg_operations::sorting::sort_by_key;
-use thalweg_operations::topics::{self, DeletionOptions, Losses, TopicChange, TopicDeletionPreview};
+use thalweg_operations::topics::{
+    self, DeletionOptions, Losses, TopicChange, TopicDeletionPreview,
+};
 use thalweg_operations::{Warned, values};
 use tokio::time::timeout;
 
