@@ -154,8 +154,7 @@ impl Reader {
         for (file, name) in
             files.iter().zip(names).filter(|(file, _)| is_csv && rows::is_regular(file))
         {
-            let checked =
-                self.text(file, name).and_then(|text| rows::check(file, text, &self.shape, rules));
+            let checked = rows::check(file, || self.text(file, name), &self.shape, rules);
             checked.map_err(|error| (name, error))?;
         }
         for (index, (file, name)) in files.iter().zip(names).enumerate() {

@@ -19,15 +19,16 @@ pub(super) fn open(text: Box<dyn Read + Send>, shape: &LineFormat) -> io::Result
 }
 
 /// Finds a row of a regular file that is malformed, or that the topic would refuse, before any row
-/// is sent. `text` reads that file, which is rewound afterwards.
+/// is sent. `open_text` reads that file, which is rewound afterwards.
 pub(super) fn check(
     mut file: &File,
-    text: Box<dyn Read + Send>,
+    open_text: impl FnOnce() -> io::Result<Box<dyn Read + Send>>,
     shape: &LineFormat,
     rules: TopicRules,
 ) -> io::Result<()> {
+    // Opening the text reads ahead.
     let start = file.stream_position()?;
-    let mut table = open(text, shape)?;
+    let mut table = open(open_text()?, shape)?;
     while let Some(JsonRow { line, json }) = table.read()? {
         let locate = |problem: String| io::Error::other(format!("line {line}: {problem}"));
         if let Some(draft) = shape.draft(&json).map_err(locate)? {

@@ -69,7 +69,8 @@ fn text_in_other_encodings_is_never_stored_silently() {
     let russian: Vec<u8> = "Привет, мир\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     produce(&russian, &[]).failed(1, &["events.txt", "UTF-16 without", "--format bytes"]);
     let word: Vec<u8> = "мир\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
-    produce(&word, &[]).failed(1, &["line 2", "UTF-16 without"]);
+    // The first line is also valid UTF-8, so it is stored, and the command says so.
+    produce(&word, &[]).failed(1, &["line 2", "UTF-16 without", "1 of 1 records"]);
     produce(b"a\nb\n\0c\n\xFF\n", &[]).failed(1, &["line 4"]);
     produce(b"\x89PNG\r\n\x1A\n\0\0", &[]).failed(1, &["events.txt", "not UTF-8 text"]);
     let expected = ["line 2", "iconv -f WINDOWS-1252", "--format bytes"];
@@ -82,7 +83,7 @@ fn text_in_other_encodings_is_never_stored_silently() {
     assert!(!exact.stderr.contains("warning"), "{exact:?}");
     let stored = broker.run(&["consume", "events", "--format", "json", "--encoding", "base64"]);
     let values: Vec<_> = stored.good().json_lines().iter().map(|it| it["value"].clone()).collect();
-    assert_eq!(values, ["//5hDQ==", "AA=="]);
+    assert_eq!(values, ["PAQ4BEAE", "//5hDQ==", "AA=="]);
     let refused = produce(b"{\"id\":\"gr\xF6\xDFe\"}\n", &["--key-field", "id"]);
     assert!(!refused.failed(1, &["line 1: ", "WINDOWS-1252"]).stderr.contains("warning"));
     // Files that must be text name the line.
