@@ -164,7 +164,8 @@ impl SearchBuilder {
             let topic = TopicName::new(&self.topic).map_err(ConfigError::from)?;
             self.filter.check().map_err(ConfigError::from)?;
             let operation = format!("search topic {topic}");
-            let (topic_id, count) = self.describe(&operation).await?;
+            let described = self.describe(&operation).await;
+            let (topic_id, count) = described.map_err(|error| error.about_topic(&self.topic))?;
             if let Some(other) = self.cursor.as_ref().and_then(|cursor| cursor.topic)
                 && other != topic_id
             {
