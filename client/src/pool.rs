@@ -21,6 +21,7 @@ use crate::connection_events::ConnectionEvent;
 use crate::error::CallError;
 use crate::latency::Latency;
 use crate::retry::Breaker;
+use crate::tls::LoadedTls;
 
 use binding::Binding;
 
@@ -162,7 +163,7 @@ impl Pool {
         let ClientOptions { events, credentials, tls, .. } = &*self.options;
         events.tell(ConnectionEvent::Opened { address: address.to_owned() });
         let has_identity =
-            credentials.is_some() || tls.as_ref().is_some_and(|it| it.has_certificate());
+            credentials.is_some() || tls.as_ref().is_some_and(LoadedTls::has_certificate);
         if !has_identity && connection.hello().login_mechanisms().next().is_some() {
             events.tell(ConnectionEvent::Anonymous { address: address.to_owned() });
         }

@@ -100,7 +100,7 @@ impl NewestFirst {
     }
 
     /// The hits of the next pass, of which there may be none; `None` at the end of the search.
-    pub fn next(&mut self) -> BoxFuture<'_, Result<Option<Vec<Hit>>, Failure>> {
+    pub fn next_pass(&mut self) -> BoxFuture<'_, Result<Option<Vec<Hit>>, Failure>> {
         Box::pin(async move {
             let mut finder = match (self.finder.take(), self.kept.below) {
                 (Some(first), _) => first,

@@ -92,7 +92,7 @@ fn wrong_moves_and_drains_change_nothing() {
     let plan = br#"{"partitions": [{"topic": "events", "partition": 0, "replicas": [1]},
         {"topic": "absent", "partition": 0, "replicas": [1]}]}"#;
     let refused = broker.run_with(&["cluster", "move", "--file", "-"], plan);
-    refused.failed(1, &["absent:0: ", "nothing was changed"]);
+    refused.failed(1, &["no topic \"absent\"", "nothing was changed"]);
     until_partitions(&broker, "pinned", &json!([false, false]));
     assert_eq!(json(&broker, "cluster moves")["drains"], json!([]));
     assert_eq!(good(&broker, "cluster move events --cancel"), "there is no move to cancel\n");

@@ -46,7 +46,9 @@ fn metadata(data: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 
 /// Starts these brokers with this build, and checks that they serve the old and a new record.
 fn assert_migrates(cluster: &mut Cluster, places: &[usize]) {
-    places.iter().for_each(|place| cluster.install(*place, None));
+    for place in places {
+        cluster.install(*place, None);
+    }
     cluster.start_together(places);
     for place in places {
         assert_eq!(version(cluster.broker(*place).run(STATUS)), OLD_VERSION);
@@ -65,7 +67,9 @@ async fn rolling_upgrade_of_old_metadata_changes_nothing() {
     let http = ClosedPort::reserve();
     let mut command = cluster.serve_at(2, "127.0.0.1:0", &http.address);
     let mut waiting = Broker::launch(&mut command, cluster.data(2));
-    WAYS_OUT.into_iter().for_each(|way| waiting.log_until(way));
+    for way in WAYS_OUT {
+        waiting.log_until(way);
+    }
     let (status, reason) = get_blocking(&http.address, "/readyz");
     assert!(status == 503 && WAYS_OUT.iter().all(|way| reason.contains(way)), "{reason}");
     assert_eq!(version(cluster.broker(0).run(STATUS)), UNMIGRATED);
@@ -172,7 +176,9 @@ fn new_broker_does_not_join_old_metadata() {
     let controller = Broker::spawn(&mut old(&first, &["--set", UNMIGRATED_CLUSTER]), &first);
     let mut join = serve(thalweg(), &second, "127.0.0.1:0", &["--join", &controller.address]);
     let joining = Broker::launch(&mut join, &second);
-    WAYS_OUT.into_iter().for_each(|way| joining.log_until(way));
+    for way in WAYS_OUT {
+        joining.log_until(way);
+    }
     let status = controller.run(STATUS).good().json();
     assert_eq!(status["brokers"].as_array().map(Vec::len), Some(1), "{status}");
 }
@@ -202,7 +208,9 @@ fn sole_controller_waits_for_a_silent_broker() {
     let mut upgraded = Broker::launch(&mut serve(thalweg(), &first, "127.0.0.1:0", &[]), &first);
     upgraded.log_until("broker 2 has not answered");
     other.signal(Signal::CONT);
-    WAYS_OUT.into_iter().for_each(|way| upgraded.log_until(way));
+    for way in WAYS_OUT {
+        upgraded.log_until(way);
+    }
     assert!(metadata(&first) == before, "the metadata has changed");
 
     other.kill();

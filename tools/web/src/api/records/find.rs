@@ -195,7 +195,7 @@ impl HitSource {
     async fn next(&mut self) -> Result<Option<Vec<Hit>>, Failure> {
         match self {
             Self::AsFound(finder) => finder.next().await,
-            Self::Sorted(sorted) => sorted.next().await,
+            Self::Sorted(sorted) => sorted.next_pass().await,
         }
     }
 
