@@ -89,7 +89,7 @@ async fn newest_hits(
 ) -> Result<Vec<ConsumedRecord>, Failure> {
     let resume = ends.to_string().parse().ok();
     let request = FindRequest { resume, bytes_max: SEARCHED_BYTES_MAX, ..conditions };
-    let hits = NewestFirst::start(client, &request, limits).await?.next().await?;
+    let hits = NewestFirst::start(client, &request, limits).await?.next_pass().await?;
     Ok(hits.unwrap_or_default().into_iter().take(NEWEST_COUNT).rev().map(|it| it.record).collect())
 }
 
