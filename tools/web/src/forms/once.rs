@@ -32,7 +32,7 @@ pub(crate) async fn act_once(
     let body = body.map_err(|error| refusal.clone().unwrap_or(error))?;
     let action = parts.uri.path_and_query().map_or("/", |action| action.as_str());
     let form = SentForm::parse(action, &body.bytes);
-    let address = form.token.as_ref().map(|token| ResultAddress::of_form(&form, token));
+    let address = form.address();
     if let Some(refusal) = refusal {
         // The first submission may have ended the sender's own login, as a new password does.
         let sent = Visitor::of(&parts, &web)?.session_id().zip(address);

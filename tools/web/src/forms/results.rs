@@ -18,7 +18,6 @@ use thalweg_protocol::TimestampMs;
 use thalweg_units::timestamp;
 use tokio::time::Instant;
 
-use super::sent::SentForm;
 use crate::caller::CallerId;
 
 /// Beyond either limit, the oldest results are dropped.
@@ -33,9 +32,8 @@ const AGE_MAX: Duration = Duration::from_hours(12);
 pub(super) struct ResultAddress(String);
 
 impl ResultAddress {
-    pub(super) fn of_form(form: &SentForm, token: &str) -> Self {
-        let previewed = form.previewed.as_deref().unwrap_or_default();
-        let parts = [token.as_bytes(), form.action.as_bytes(), previewed.as_bytes(), &form.body];
+    /// Equal for submissions with equal parts.
+    pub(super) fn of(parts: &[&[u8]]) -> Self {
         let add = |hash: Sha256, part: &&[u8]| hash.chain_update(Sha256::digest(part));
         Self::of_id(
             &BASE64_URL_SAFE_NO_PAD.encode(parts.iter().fold(Sha256::new(), add).finalize()),
@@ -158,7 +156,7 @@ mod tests {
     use super::*;
     use crate::clock::now;
 
-    /// Sends a form whose handler would respond with `status`, and returns the status of the result.
+    /// Sends a form whose handler would respond with `status`. Returns the result's status.
     async fn send(results: &FormResults, sender: &str, id: &str, status: u16) -> u16 {
         let response = StatusCode::from_u16(status).unwrap().into_response();
         let result = FormResult { head: response.into_parts().0, body: Bytes::new() };

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use maud::{Html, html};
 
+use super::results::ResultAddress;
 use crate::route::API_PREFIX;
 
 /// `assets/forms.js` has this name, too.
@@ -35,7 +36,7 @@ pub(crate) struct SentForm {
     pub(crate) action: String,
     /// The encoded fields of the handler, without the token and the fingerprint.
     pub(super) body: Bytes,
-    pub(super) token: Option<String>,
+    token: Option<String>,
     pub(crate) previewed: Option<String>,
 }
 
@@ -53,6 +54,13 @@ impl SentForm {
             }
         }
         Self { body: kept.join(&b'&').into(), ..form }
+    }
+
+    /// `None` without a token.
+    pub(super) fn address(&self) -> Option<ResultAddress> {
+        let token = self.token.as_ref()?.as_bytes();
+        let previewed = self.previewed.as_deref().unwrap_or_default().as_bytes();
+        Some(ResultAddress::of(&[token, self.action.as_bytes(), previewed, &self.body]))
     }
 
     /// Hidden inputs that send the handler's fields again.
