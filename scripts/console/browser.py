@@ -220,9 +220,13 @@ class Browser:
         return x, y
 
     def click(self, selector: str, text: str = "") -> None:
-        x, y = self.see(selector, text)
+        self.click_at(*self.see(selector, text))
+
+    def click_at(self, x: float, y: float, count: int = 1) -> None:
+        """`count` is 2 for the second click of a double click."""
+        click = {"x": x, "y": y, "button": "left", "clickCount": count}
         for kind in ("mousePressed", "mouseReleased"):
-            self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
+            self.call("Input.dispatchMouseEvent", type=kind, **click)
 
     def press(self, key: str, control: bool = False) -> None:
         code, text = NAMED_KEYS.get(key) or (ord(key.upper()) if key.isalnum() else 0, key)

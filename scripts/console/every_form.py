@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from browser import Failure, wait_for
-from form_cases import PREVIEW_SAMPLES, Button, Case, prepare
+from form_cases import PREVIEW_SAMPLES, Button, Case, Commands, prepare
 from layout import kind_of
 from scene import Scene, expect
 
@@ -198,6 +198,48 @@ class Sender:
         wait_for("the effect of exactly one action", case.is_done)
 
 
+def second_click_sends_no_form_of_the_next_page(scene: Scene) -> None:
+    """Without latency, the second click of a double click arrives on the result of the first."""
+    browser, run = scene.browser, Commands(scene)
+    for user in ("twice1", "twice2", "twice3"):
+        run.text(f"quota set {user} --consume 3MiB")
+    scene.open("/quotas")
+    posts = browser.posted_forms
+    with browser.loading():
+        browser.click("form:has([value=twice1]) .remove")
+    # The pointer is now above another row, and the browser counts the second click.
+    browser.click_at(*browser.see("form:has([value=twice2]) .remove"), count=2)
+    # A click of its own still sends a form, so the one before has had its time, too.
+    with browser.loading():
+        browser.click("form:has([value=twice3]) .remove")
+    expect("the number of sent forms", browser.posted_forms - posts, 2)
+    expect("the remaining quotas", set(re.findall(r"twice\d", run.text("quota list"))), {"twice2"})
+
+
+def form_acts_again_only_after_a_reload(scene: Scene) -> None:
+    browser, run = scene.browser, Commands(scene)
+    run.text("topic create again --partitions 1")
+    publish = asdict(Button("/topics/again/publish", "publish-submit"))
+
+    def send() -> bool:
+        """Sends the form, and goes back to it. Returns whether it was called a repetition."""
+        call(scene, "fill", publish, {"value": "same"})
+        with browser.loading():
+            call(scene, "click", publish, None)
+        has_notice = call(scene, "(() => document.getElementById('repeated').checkVisibility())")
+        browser.back()
+        return bool(has_notice)
+
+    scene.open("/topics/again/publish")
+    expect("the notice about a repetition at first", send(), False)
+    wait_for("the notice about a repetition", send)
+    expect("the records after Back", run.text("consume again"), "same\n")
+    with browser.loading():
+        browser.call("Page.reload")
+    expect("the notice about a repetition after a reload", send(), False)
+    expect("the records after a reload", run.text("consume again"), "same\nsame\n")
+
+
 def every_form_acts_once(scene: Scene) -> None:
     browser = scene.browser
     cases = prepare(scene)
@@ -218,6 +260,11 @@ def every_form_acts_once(scene: Scene) -> None:
             sender.perform(case)
         except Failure as failure:
             failures.append(f"{case.button.action} ({case.button.button}): {failure}")
+    for check in (second_click_sends_no_form_of_the_next_page, form_acts_again_only_after_a_reload):
+        try:
+            check(scene)
+        except Failure as failure:
+            failures.append(f"{check.__name__}: {failure}")
     scene.open("/")
     sender.double_click(LOG_OUT)
     scene.open("/")

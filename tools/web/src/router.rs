@@ -210,12 +210,18 @@ impl Audience {
                     page.as_ref().and_then(Uri::path_and_query).map_or("/", |it| it.as_str());
                 Redirect::to(&link::with_query(LOGIN_PATH, &[("next", next)])).into_response()
             }
-            Self::Person { user, .. } => {
+            Self::Person { page, user } => {
+                let error = if page.is_some() && error.status == StatusCode::METHOD_NOT_ALLOWED {
+                    let message = "This address only takes a form, and has no page of its own.";
+                    HttpError::new(error.status, "method_not_allowed", message)
+                } else {
+                    error
+                };
                 let (mut parts, _json) = response.into_parts();
                 parts.headers.remove(CONTENT_TYPE);
                 parts.headers.remove("content-length");
-                let footer: ResultFooter = parts.extensions.remove().unwrap_or_default();
-                let page = pages::error_page(&error, user.as_deref(), &footer);
+                let footer: Option<ResultFooter> = parts.extensions.remove();
+                let page = pages::error_page(&error, user.as_deref(), footer.as_ref());
                 (parts, page).into_response()
             }
         }

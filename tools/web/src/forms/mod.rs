@@ -2,7 +2,8 @@
 //!
 //! Each page gives its forms a random token. The sender, the token, the address and the fields
 //! identify a submission, whose result is kept in memory. The same submission gets that result
-//! again, also while the first is still running. `/results/ID` shows it to the same sender.
+//! again, also while the first is still running, and a late repetition is told so.
+//! `/results/ID` shows the result to the same sender.
 //!
 //! Never decides what a form does. A request without a token comes from no page, and always runs.
 

@@ -6,16 +6,15 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use axum::http::header::LOCATION;
 use axum::http::response::Parts;
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, FutureExt, Shared};
-use maud::{Html, html};
 use sha2::{Digest, Sha256};
 use thalweg_protocol::TimestampMs;
-use thalweg_units::timestamp;
 use tokio::time::Instant;
 
 use crate::caller::CallerId;
@@ -26,6 +25,12 @@ const BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// As long as a session can last.
 const AGE_MAX: Duration = Duration::from_hours(12);
+
+/// The time for copying a password that has ended the sender's own login.
+const AGE_WITHOUT_LOGIN_MAX: Duration = Duration::from_mins(5);
+
+/// A repetition within this time after the result is a double click, and needs no explanation.
+const DOUBLE_CLICK_MAX: Duration = Duration::from_secs(3);
 
 /// The path at which a result can be opened again.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,26 +50,44 @@ impl ResultAddress {
     }
 
     pub(super) fn footer(&self, sent: TimestampMs) -> ResultFooter {
-        ResultFooter(html! {
-            p #result-time .dim {
-                a #result-address href=(self.0) { "This result" } " is from " (timestamp::print(sent)) "."
-            }
-        })
+        ResultFooter { address: self.0.clone(), sent }
     }
 }
 
-/// The last line of a result's page, with its address and its time.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct ResultFooter(pub(crate) Html);
+/// The content of the last line of a result's page.
+#[derive(Clone, Debug)]
+pub(crate) struct ResultFooter {
+    pub(crate) address: String,
+    pub(crate) sent: TimestampMs,
+}
 
 /// The response of a form's handler.
 #[derive(Clone)]
 pub(super) struct FormResult {
     pub(super) head: Parts,
     pub(super) body: Bytes,
+    pub(super) made: Instant,
+    /// Whether the form changes the sender's own user, so that it can end the sender's login.
+    pub(super) is_about_sender: bool,
 }
 
 impl FormResult {
+    /// The response to a form that was `sent` at this time. A late repetition leads to the first
+    /// result, with the fragment that makes each page say that nothing was done again.
+    pub(super) fn respond_to_form(self, address: &ResultAddress, sent: Instant) -> Response {
+        if sent < self.made + DOUBLE_CLICK_MAX {
+            return self.into_response();
+        }
+        let location = self.head.headers.get(LOCATION).and_then(|it| it.to_str().ok());
+        let page = location.and_then(|it| it.split('#').next()).unwrap_or(&address.0);
+        Redirect::to(&format!("{page}#repeated")).into_response()
+    }
+
+    /// Whether the sender gets this result although its login is no longer valid.
+    pub(super) fn outlasts_login(&self, now: Instant) -> bool {
+        self.is_about_sender && now < self.made + AGE_WITHOUT_LOGIN_MAX
+    }
+
     /// Whether the form was refused without an effect, so that it may be tried again.
     fn is_refusal(&self) -> bool {
         let status = self.head.status;
@@ -156,10 +179,14 @@ mod tests {
     use super::*;
     use crate::clock::now;
 
+    fn result_of(response: impl IntoResponse) -> FormResult {
+        let head = response.into_response().into_parts().0;
+        FormResult { head, body: Bytes::new(), made: now(), is_about_sender: false }
+    }
+
     /// Sends a form whose handler would respond with `status`. Returns the result's status.
     async fn send(results: &FormResults, sender: &str, id: &str, status: u16) -> u16 {
-        let response = StatusCode::from_u16(status).unwrap().into_response();
-        let result = FormResult { head: response.into_parts().0, body: Bytes::new() };
+        let result = result_of(StatusCode::from_u16(status).unwrap());
         let handler = std::future::ready(result).boxed();
         let address = ResultAddress::of_id(id);
         let pending = results.find_or_run(CallerId::of(&[sender]), address, now(), handler);
@@ -183,6 +210,30 @@ mod tests {
         results.remove(CallerId::of(&["a"]));
         let find = |sender| results.find(CallerId::of(&[sender]), &ResultAddress::of_id("1"));
         assert!(find("a").is_none() && find("b").is_some());
+    }
+
+    #[test]
+    fn late_repetition_leads_to_the_result_with_a_notice() {
+        let address = ResultAddress::of_id("1");
+        let cases = [
+            (result_of(StatusCode::OK), "/results/1#repeated"),
+            (result_of(Redirect::to("/topics/a#end")), "/topics/a#repeated"),
+        ];
+        for (result, location) in cases {
+            let at_once = result.clone().respond_to_form(&address, result.made);
+            assert_eq!(at_once.headers(), &result.head.headers);
+            let late = result.made + DOUBLE_CLICK_MAX;
+            assert_eq!(result.respond_to_form(&address, late).headers()[LOCATION], location);
+        }
+    }
+
+    #[test]
+    fn only_a_new_result_about_the_sender_outlasts_its_login() {
+        let other = result_of(StatusCode::OK);
+        assert!(!other.outlasts_login(other.made));
+        let own = FormResult { is_about_sender: true, ..other };
+        assert!(own.outlasts_login(own.made));
+        assert!(!own.outlasts_login(own.made + AGE_WITHOUT_LOGIN_MAX));
     }
 
     #[tokio::test]

@@ -56,6 +56,11 @@ impl SentForm {
         Self { body: kept.join(&b'&').into(), ..form }
     }
 
+    /// Whether a page of the console has sent it.
+    pub(crate) const fn has_token(&self) -> bool {
+        self.token.is_some()
+    }
+
     /// `None` without a token.
     pub(super) fn address(&self) -> Option<ResultAddress> {
         let token = self.token.as_ref()?.as_bytes();

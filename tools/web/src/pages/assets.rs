@@ -29,6 +29,7 @@ const ASSETS: &[(&str, &str, &str)] = &[
     ("console.css", "text/css; charset=utf-8", STYLE),
     ("icon.svg", "image/svg+xml", include_str!("assets/icon.svg")),
     ("charts.js", SCRIPT, include_str!("assets/charts.js")),
+    ("clicks.js", SCRIPT, include_str!("assets/clicks.js")),
     ("console.js", SCRIPT, include_str!("assets/console.js")),
     ("controls.js", SCRIPT, include_str!("assets/controls.js")),
     ("details.js", SCRIPT, include_str!("assets/details.js")),

@@ -85,9 +85,9 @@ impl Viewer {
 
     /// The time of the page, which holds for all parts that do not update themselves.
     fn footer(&self) -> Html {
-        self.footer.clone().map_or_else(
+        self.footer.as_ref().map_or_else(
             || html! { p #page-time .dim { "Loaded at " (ui::time(wall_clock())) "." } },
-            |footer| footer.0,
+            ui::result_footer,
         )
     }
 

@@ -2,11 +2,18 @@
 
 use std::thread;
 
+use thalweg_harness::http::HttpReply;
+
 use super::html::{attributes, element, input};
 use super::{Http, line, started};
 
 fn token_of(http: &Http, page: &str) -> String {
     input(&http.get(page).good().text(), "form_token")
+}
+
+/// The target of a redirect. On a busy machine, a repetition is late enough for its notice.
+fn page_of(reply: &HttpReply) -> &str {
+    reply.header("location").unwrap().trim_end_matches("#repeated")
 }
 
 #[test]
@@ -15,7 +22,7 @@ fn same_form_publishes_once_and_another_form_again() {
     let path = "/topics/events/publish";
     let publish = |token: &str, value: &str| {
         let reply = http.form(path, &[("form_token", token), ("value", value)]);
-        reply.header("location").unwrap().to_owned()
+        page_of(&reply).to_owned()
     };
     let token = token_of(&http, path);
     let results = thread::scope(|scope| {
@@ -41,6 +48,6 @@ fn refusal_has_an_address_and_may_be_tried_again() {
 
     line(&broker, "topic delete events --purge --yes").good();
     for _ in 0..2 {
-        assert_eq!(create().header("location"), Some("/topics/events"));
+        assert_eq!(page_of(&create()), "/topics/events");
     }
 }

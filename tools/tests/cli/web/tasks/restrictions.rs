@@ -88,8 +88,13 @@ fn password_of(send: impl Fn() -> HttpReply + Sync) -> (String, String) {
     let [first, second] = thread::scope(|scope| {
         [(); 2].map(|()| scope.spawn(|| send().good().text())).map(|click| click.join().unwrap())
     });
-    assert_eq!([&first, &second], [&send().good().text(); 2], "a reload");
+    assert_eq!(first, second);
     let address = attributes(element(&first, "result-address"), "href").remove(0);
+    // On a busy machine, a reload is late enough for the notice about a repetition.
+    let reloaded = send();
+    if reloaded.header("location") != Some(&format!("{address}#repeated")) {
+        assert_eq!(reloaded.good().text(), first, "a reload");
+    }
     (text(&first, "new-password"), address)
 }
 
@@ -108,7 +113,7 @@ fn password_is_shown_only_to_its_session_until_the_logout() {
     let rotation = [("form_token", token.as_str()), ("keep_former", "7d")];
     let (second, _) = password_of(|| admin.form("/users/ada/password", &rotation));
     admin.form("/logout", &[]);
-    admin.get(&address).failed(404, &["not available"]);
+    assert_eq!(admin.get(&address).status, 303, "leads to the login");
     assert_eq!(admin.form("/new-user", &new_user).status, 303, "leads to the login");
 
     // A user's own new password ends the login of the session that shows it.
@@ -120,9 +125,25 @@ fn password_is_shown_only_to_its_session_until_the_logout() {
     assert!(ada.get(&address).good().text().contains(&third));
     secured.https().logged_in("ada", &third).get(&address).failed(404, &["not available"]);
     ada.form("/logout", &[]);
-    ada.get(&address).failed(404, &["not available"]);
+    assert_eq!(ada.get(&address).status, 303, "leads to the login");
     let log = secured.broker.log();
     assert!([first, second, third].iter().all(|password| !log.contains(password)));
+}
+
+#[test]
+fn removed_admin_no_longer_reads_another_users_password() {
+    let (secured, admin) = with_ada("--admin");
+    let page = admin.form("/users/ada/password", &[("keep_former", "7d")]).good().text();
+    let ada = secured.https().logged_in("ada", &text(&page, "new-password"));
+    let token = input(&ada.get("/new-user").good().text(), "form_token");
+    let new_user = [("form_token", token.as_str()), ("name", "eve"), ("admin", "on")];
+    let (password, address) = password_of(|| ada.form("/new-user", &new_user));
+    assert!(ada.get(&address).good().text().contains(&password));
+
+    secured.run("user remove ada --yes").good();
+    for reply in [ada.get(&address), ada.form("/new-user", &new_user)] {
+        assert!(reply.header("location").is_some_and(|it| it.starts_with("/login?")));
+    }
 }
 
 #[test]

@@ -131,8 +131,8 @@ pub(super) fn password_page(
         div.form {
             div #done role="status" {
                 (ui::notice(Tone::Good, &html! {
-                    "This is the password of the user. Copy it now: only this browser can open this page again, "
-                    "until you log out, and for at most 12 hours."
+                    "This is the password of the user. Copy it now: only this login can open this page again, "
+                    "for at most 12 hours."
                 }))
             }
             (form::warnings(warnings))

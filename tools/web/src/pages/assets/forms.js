@@ -1,4 +1,4 @@
-// Ties a sent form to its entry in the browser's history. After Back or a reload, the form has the same fields and the same
+// Ties a sent form to its entry in the browser's history. After Back, the form has the same fields and the same
 // token, so the server recognises it and shows the first result.
 
 /** The server adds this field to each form that changes something. */
@@ -37,9 +37,13 @@ function restore(form, sent) {
   addEventListener("load", () => form.dispatchEvent(new Event("input", { bubbles: true })));
 }
 
+// A reload asks for the present state, so only Back restores the token and the fields.
+const [navigation] = performance.getEntriesByType("navigation");
+const isBack = navigation instanceof PerformanceNavigationTiming && navigation.type === "back_forward";
+
 // The first token stays, although each update of the page brings a new one.
 const rendered = document.querySelector(`input[name=${TOKEN_FIELD}]`)?.getAttribute("value");
-const token = history.state?.token ?? rendered;
+const token = (isBack ? history.state?.token : undefined) ?? rendered;
 
 document.addEventListener("submit", ({ target: form, defaultPrevented }) => {
   if (!(form instanceof HTMLFormElement) || defaultPrevented) return;
@@ -52,11 +56,9 @@ document.addEventListener("submit", ({ target: form, defaultPrevented }) => {
 
 // A reload of a result then opens its address, and sends no form.
 const result = document.getElementById("result-address");
-if (result instanceof HTMLAnchorElement) remember({}, result.href);
+if (result instanceof HTMLAnchorElement) remember({}, result.href + location.hash);
 
-// A reload asks for the present state, so only Back restores the fields.
-const [navigation] = performance.getEntriesByType("navigation");
-if (navigation instanceof PerformanceNavigationTiming && navigation.type === "back_forward") {
+if (isBack) {
   const { form: id, fields } = history.state?.sent ?? {};
   const form = id && document.getElementById(id);
   if (form instanceof HTMLFormElement) restore(form, [...fields]);

@@ -137,6 +137,11 @@ impl PageHead {
             (self.sidebar(sidebar))
             main #main data-refresh[is_live] data-url=[head_source] {
                 (sidebar.source.banner())
+                // The style sheet shows it only if the address has this fragment.
+                p #repeated role="alert" {
+                    "You have sent this form before, so nothing was done again. "
+                    "To repeat the step, reload the page on which it begins."
+                }
                 (self.head())
                 (body)
             }
@@ -243,6 +248,7 @@ pub(crate) fn document(title: &str, body: &Html) -> Html {
                 link rel="icon" href=(assets::href("icon.svg"));
                 link rel="stylesheet" href=(assets::href("console.css"));
                 script src=(assets::href("theme.js")) {}
+                script src=(assets::href("clicks.js")) {}
                 script type="module" src=(assets::href("console.js")) {}
             }
             body { (body) }

@@ -24,7 +24,9 @@ pub(crate) use icon::{Icon, icon, logo};
 pub(crate) use layout::{PageHead, Section, Sidebar, Updates, document};
 pub(crate) use listing::{FilterAndOrder, Paging};
 pub(crate) use offline::PageSource;
-pub(crate) use parts::{Tone, badge, command_line, empty, link, meter, notice, section, verdict};
+pub(crate) use parts::{
+    Tone, badge, command_line, empty, link, meter, notice, result_footer, section, verdict,
+};
 pub(crate) use settings::{SettingRow, settings_table};
 pub(crate) use table::ColumnTable;
 pub(crate) use text::{Sizes, age, byte_rate, capitalised, name, number, prose, rate, size, time};

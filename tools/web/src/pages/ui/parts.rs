@@ -3,7 +3,8 @@
 use maud::{Html, html};
 
 use super::icon::{Icon, icon};
-use super::text::name;
+use super::text::{name, time};
+use crate::forms::ResultFooter;
 
 /// The meaning of a colour, from harmless to grave. A colour always comes with a word.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,6 +63,15 @@ pub(crate) fn notice(tone: Tone, body: &Html) -> Html {
         div.notice data-tone=(tone.name()) {
             @if tone != Tone::Plain { (icon(tone.icon())) }
             div { (body) }
+        }
+    }
+}
+
+/// The last line of the page with the result of a form.
+pub(crate) fn result_footer(footer: &ResultFooter) -> Html {
+    html! {
+        p #result-time .dim {
+            a #result-address href=(footer.address) { "This page" } " is from " (time(footer.sent)) "."
         }
     }
 }
