@@ -33,7 +33,10 @@ pub(crate) async fn as_previewed<P: Preview, F: Future<Output = Result<P, Failur
 pub(crate) fn is_as_shown<P: Preview>(console: &Console, shown: &P, current: &P) -> bool {
     let is_same = current.fingerprint() == shown.fingerprint();
     if !is_same {
-        console.note("Nothing was done yet: the cluster has changed since this preview.");
+        console.note(
+            "Nothing was done yet: the cluster has changed since this preview. If it keeps \
+             changing, `--yes` acts without a question.",
+        );
     }
     is_same
 }

@@ -108,8 +108,11 @@ impl Failure {
 
     /// The error for a partition that is not among the `count` partitions of a topic.
     pub fn no_partition(topic: &str, partition: impl Display, count: usize) -> Self {
-        let last = count.saturating_sub(1);
-        let text = format!("topic {topic} has no partition {partition}, only 0 to {last}");
+        let existing = match count.saturating_sub(1) {
+            0 => "partition 0".to_owned(),
+            last => format!("0 to {last}"),
+        };
+        let text = format!("topic {topic} has no partition {partition}, only {existing}");
         Self::new(FailureKind::Refused(ErrorCode::UnknownPartition), text)
     }
 

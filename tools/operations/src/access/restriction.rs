@@ -142,8 +142,8 @@ fn is_denial(acl: &Acl) -> bool {
 fn listed(action: &str, acls: &[Acl]) -> Vec<String> {
     let heading = match acls.len() {
         0 => return Vec::new(),
-        1 => format!("{action} the ACL to:"),
-        number => format!("{action} the {number} ACLs to:"),
+        1 => format!("{action} the ACL:"),
+        number => format!("{action} the {number} ACLs:"),
     };
     std::iter::once(heading).chain(acls.iter().map(|acl| format!("- {acl}"))).collect()
 }

@@ -11,6 +11,7 @@ use thalweg_client::{
 };
 use thalweg_config::GroupSettings;
 
+use super::effect::unfinished_jobs;
 use super::offsets::{Offsets, committed, fingerprint};
 use super::scope::TopicScope;
 use super::settings::QueueSettings;
@@ -138,17 +139,13 @@ impl GroupDeletion {
     }
 
     pub(super) fn of(details: &GroupDetails) -> Self {
-        let unfinished_jobs = details.queue.as_ref().map(|partitions| {
-            partitions
-                .iter()
-                .map(|it| it.ready + it.locked + it.delayed + it.waiting + it.dead)
-                .sum()
-        });
+        let unfinished =
+            details.queue.as_ref().map(|partitions| partitions.iter().map(unfinished_jobs).sum());
         Self {
             group: details.group.group.clone(),
             offsets: committed(&details.group).len(),
             hidden_topics: details.hidden_topics,
-            unfinished_jobs,
+            unfinished_jobs: unfinished,
             members: details.group.members.clone(),
             progress: fingerprint(&details.group),
         }

@@ -18,6 +18,11 @@ pub struct ResetEffect {
     pub is_bound: bool,
 }
 
+/// The dead letters count, too.
+pub(super) const fn unfinished_jobs(jobs: &QueuePartition) -> u64 {
+    jobs.ready + jobs.locked + jobs.delayed + jobs.waiting + jobs.dead
+}
+
 impl ResetEffect {
     pub(super) fn of_group(before: i64, after: i64) -> Self {
         Self {
@@ -28,7 +33,7 @@ impl ResetEffect {
     }
 
     pub(super) fn of_queue(offset: &DescribedOffset, jobs: &QueuePartition, after: i64) -> Self {
-        let unfinished = jobs.ready + jobs.locked + jobs.delayed + jobs.waiting + jobs.dead;
+        let unfinished = unfinished_jobs(jobs);
         let start = offset.committed.max(offset.log_start).get();
         let end = jobs.end.get().max(start);
         let undelivered = offset.high_watermark.get() - end;

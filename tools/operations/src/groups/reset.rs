@@ -27,8 +27,7 @@ use crate::wording::Wording;
 /// The number of partitions whose offsets are looked up at a time.
 const PLANNED_AT_ONCE: usize = 32;
 
-const NO_TOPIC_LEFT: Wording = Wording::of_each(
-    "no topic of the file exists: nothing was changed; the file names",
+const NO_TOPIC_LEFT: Wording = Wording::differing(
     "no topic of the file exists: nothing was changed; the file names",
     "nothing was changed, because these topics no longer exist:",
 );

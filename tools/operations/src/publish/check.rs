@@ -113,12 +113,7 @@ impl TopicRules {
         if usize::try_from(partition).is_ok_and(|index| index < self.partitions) {
             return Ok(());
         }
-        let name = &shape.topic;
-        let last = self.partitions.saturating_sub(1);
-        Err(Failure::new(
-            FailureKind::Refused(ErrorCode::UnknownPartition),
-            format!("topic {name} has no partition {partition}, only 0 to {last}"),
-        ))
+        Err(Failure::no_partition(&shape.topic, partition, self.partitions))
     }
 
     /// The partition that a line names, if the shape keeps partitions. Fails if the topic lacks

@@ -188,12 +188,7 @@ impl ReadRequest {
     pub fn check_against(&self, partitions: &[DescribedPartition]) -> Result<(), Failure> {
         let Some(partition) = self.partition else { return self.check_offsets(partitions) };
         let Some(chosen) = partitions.iter().find(|log| log.partition.get() == partition) else {
-            let topic = &self.topic;
-            let last = partitions.len().saturating_sub(1);
-            return Err(Failure::new(
-                FailureKind::Refused(ErrorCode::UnknownPartition),
-                format!("topic {topic} has no partition {partition}, only 0 to {last}"),
-            ));
+            return Err(Failure::no_partition(&self.topic, partition, partitions.len()));
         };
         self.check_offsets(std::slice::from_ref(chosen))
     }

@@ -41,11 +41,11 @@ impl SchemaDeletion {
         };
         if self.is_permanent {
             format!(
-                "This deletes {extent}, for good. Its records can no longer be decoded, unless another version has the same id. It cannot be undone."
+                "This deletes {extent}, for good. Records that use it can no longer be decoded, unless another version has the same id. It cannot be undone."
             )
         } else {
             format!(
-                "This soft-deletes {extent}. Its records can still be decoded, but producers no longer find it, and new versions are not checked against it."
+                "This soft-deletes {extent}. Records that use it can still be decoded. Producers no longer find it, and new versions are not checked against it."
             )
         }
     }

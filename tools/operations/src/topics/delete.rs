@@ -93,14 +93,15 @@ pub struct TopicDeletionPreview {
 }
 
 impl TopicDeletionPreview {
-    /// Without an outlook.
+    /// It has an outlook only if the topic's settings make the deletion final.
     pub fn of(topic: &DescribedTopic) -> Self {
+        let is_final = topic.configs.iter().any(|it| it.key == TRASH_MS && it.value == "0");
         Self {
             id: topic.id,
             topic: topic.name.clone(),
             records: RecordCount::of(topic),
-            outlook: String::new(),
-            is_final: false,
+            outlook: if is_final { FINAL.to_owned() } else { String::new() },
+            is_final,
         }
     }
 
@@ -121,7 +122,7 @@ impl TopicDeletionPreview {
         }
         let setting = topic.configs.iter().find(|config| config.key == TRASH_MS)?;
         if setting.value == "0" {
-            return Some(final_deletion(FINAL));
+            return Some(Self::of(topic));
         }
         if admin.is_space_needed_for(topic.id).await.ok()? {
             return Some(final_deletion(FINAL_FOR_SPACE));

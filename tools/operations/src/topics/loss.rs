@@ -369,7 +369,8 @@ async fn by_age(
     if due.is_zero() {
         return (!is_named).then(|| TopicEffect::of(format!("{rule}: none is that old yet")));
     }
-    Some(TopicEffect::with_figures(rule, format!("it loses {} within 12 hours", due.at_most())))
+    let when = if ms < SOON_MS { "soon" } else { "within 12 hours" };
+    Some(TopicEffect::with_figures(rule, format!("it loses {} {when}", due.at_most())))
 }
 
 async fn by_size(

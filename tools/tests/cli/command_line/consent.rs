@@ -33,7 +33,7 @@ fn script_needs_yes_to_keep_less() {
     let state = || ["orders", "archive", "users"].map(|topic| topic_state(&broker, topic));
     let before = state();
     for (line, loss) in [
-        ("topic alter orders -c retention.ms=5s", "loses up to 3 records within 12 hours"),
+        ("topic alter orders -c retention.ms=5s", "loses up to 3 records soon"),
         ("topic alter orders -c retention.bytes=1", "keeps only 1B in each partition"),
         ("topic alter orders -c cleanup.policy=compact", "all records but the last of each key"),
         ("topic alter archive --reset retention.ms", "keeps records for only 7d"),

@@ -187,7 +187,7 @@ fn reading_begins_at_requested_position() {
     assert_eq!(offsets("@1517961600000"), [6, 7, 8]);
     assert!(offsets("end").is_empty() && offsets("9").is_empty() && offsets("1h").is_empty());
     consume(&broker, &["--from", "4711"]).failed(1, &["4711", "0", "9"]);
-    consume(&broker, &["--partition", "3"]).failed(1, &["events has no partition 3, only 0 to 0"]);
+    consume(&broker, &["--partition", "3"]).failed(1, &["has no partition 3, only partition 0"]);
     consume(&broker, &["--count", "0"]).good();
 }
 

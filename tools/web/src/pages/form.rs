@@ -90,8 +90,13 @@ pub(super) fn preview(form: &str, preview: &Html) -> Html {
 }
 
 /// Stands in for a form or a button that the viewer may not use.
-pub(super) fn not_offered() -> Html {
-    html! { p #not-offered .dim { "Your user lacks the right for this change, or this console is read-only." } }
+pub(super) fn not_offered(viewer: &Viewer) -> Html {
+    let text = if viewer.may_change {
+        "Your user has no right to make this change."
+    } else {
+        "This console changes nothing. Use the command."
+    };
+    ui::notice(Tone::Plain, &html! { (text) })
 }
 
 /// Gives the page of a refused form the status of the refusal.

@@ -14,23 +14,22 @@ use super::viewer::Viewer;
 use crate::error::HttpError;
 use crate::forms::PREVIEWED_FIELD;
 
-const OUTDATED: &str =
-    "Nothing was done, because the cluster has changed since your preview. This is the effect now.";
+const OUTDATED: &str = "Nothing was done, because the cluster has changed since your preview. Here is the new preview.";
 
 /// The hidden field of a form whose page shows the preview already.
 pub(super) fn previewed(preview: &impl Preview) -> Html {
     html! { input type="hidden" name=(PREVIEWED_FIELD) value=(preview.fingerprint().to_string()); }
 }
 
-/// Fails if the form carries another preview. For a form that is a confirmation already, such as
-/// one with a typed name. Its page then shows this error above the new preview.
+/// Fails if the form carries another preview, or comes from a page and carries none. For a form
+/// that is a confirmation already, such as one with a typed name. Its page then shows this error
+/// above the new preview.
 pub(super) fn check(viewer: &Viewer, preview: &impl Preview) -> Result<(), HttpError> {
-    match viewer.form.as_ref().and_then(|form| form.previewed.as_ref()) {
-        Some(shown) if *shown != preview.fingerprint().to_string() => {
-            Err(HttpError::new(StatusCode::CONFLICT, "outdated_preview", OUTDATED))
-        }
-        _ => Ok(()),
+    let form = viewer.form.as_ref().filter(|form| form.has_token() || form.previewed.is_some());
+    if form.is_some_and(|form| form.previewed != Some(preview.fingerprint().to_string())) {
+        return Err(HttpError::new(StatusCode::CONFLICT, "outdated_preview", OUTDATED));
     }
+    Ok(())
 }
 
 pub(super) struct Question<'a> {

@@ -168,7 +168,7 @@ fn forms(
         @if viewer.may(Operation::Alter, AclResource::Cluster) {
             (names.form(viewer, preview))
         } @else {
-            (form::not_offered())
+            (form::not_offered(viewer))
             (names.command(&entry.topic_id).markup(viewer))
         }
         @if viewer.may(Operation::Delete, AclResource::Topic(&entry.topic)) {

@@ -104,8 +104,10 @@ async fn set_password(
         return Ok(page);
     }
     let password = access::generate_password();
-    let changed = access::set_password(&viewer.client.admin(), &name, &password, kept).await?;
-    Ok(frame::password_page(&viewer, &name, &password, &changed.warnings))
+    match access::set_password(&viewer.client.admin(), &name, &password, kept).await {
+        Ok(changed) => Ok(frame::password_page(&viewer, &name, &password, &changed.warnings)),
+        Err(failure) => reported(&viewer, &name, &RoleForm::default(), Err(failure.into())).await,
+    }
 }
 
 async fn end_former_password(

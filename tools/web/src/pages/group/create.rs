@@ -8,7 +8,6 @@ use thalweg_operations::queues::{self, GroupConversion, QueueOptions, QueueReque
 use thalweg_operations::read::StartFrom;
 use thalweg_operations::values;
 
-use super::frame::forbidden;
 use crate::error::HttpError;
 use crate::extract::Form;
 use crate::pages::command_line::CommandLine;
@@ -183,7 +182,7 @@ impl QueueFields {
                 div.fields {
                     (optional_field("Attempts", "attempts", &self.attempts, "5", "0 is unlimited"))
                     (optional_field("Lock", "lock", &self.lock, "30s", "The time to finish a job, or to renew its lock"))
-                    (optional_field("Back-off", "backoff", &self.backoff, "1s", "The first delay; it doubles up to 15min, and a longer one stays as it is"))
+                    (optional_field("Back-off", "backoff", &self.backoff, "1s", "The first delay. It doubles with each attempt, up to 15min. A delay above 15min does not grow."))
                 }
                 div.fields {
                     (optional_field("Start", "from", &self.from, "beginning", "beginning, end, a time (UTC without a zone), or how long ago (1h)"))
@@ -196,7 +195,7 @@ impl QueueFields {
                         a.button.quiet href="/queues" { "Cancel" }
                     }
                 } @else {
-                    (forbidden(viewer))
+                    (form::not_offered(viewer))
                 }
                 (self.command().markup(viewer))
             }

@@ -7,6 +7,7 @@ use thalweg_client::access::Operation;
 use thalweg_operations::Preview;
 use thalweg_operations::monitor::Status;
 
+use crate::pages::form;
 use crate::pages::question::{Question, previewed};
 use crate::pages::ui::{self, Icon, PageHead, Section, Tone, links};
 use crate::pages::viewer::Viewer;
@@ -128,7 +129,7 @@ impl Step<'_> {
                     }
                 }
             } @else {
-                div #change .form { (self.effect) (forbidden(viewer)) }
+                div #change .form { (self.effect) (form::not_offered(viewer)) }
             }
         }
     }
@@ -142,21 +143,11 @@ impl Step<'_> {
         let back = format!("{}{}", links::group(self.group), self.back);
         let head = head(viewer, self.group, self.title);
         if !may(viewer, self.right, self.group) {
-            let mut page = viewer.page(head, &forbidden(viewer));
+            let mut page = viewer.page(head, &form::not_offered(viewer));
             *page.status_mut() = StatusCode::FORBIDDEN;
             return Some(page);
         }
         Question { head, effect: self.effect, button: self.title, back: &back }
             .unless_confirmed(viewer, preview)
     }
-}
-
-/// Stands in the place of a form that the viewer may not send.
-pub(super) fn forbidden(viewer: &Viewer) -> Html {
-    let text = if viewer.may_change {
-        "Your user has no right to make this change."
-    } else {
-        "This console changes nothing. Use the command."
-    };
-    ui::notice(Tone::Plain, &html! { (text) })
 }

@@ -11,7 +11,7 @@ use thalweg_operations::groups::{self, Offsets, ResetPlan, ResetTarget, TopicSco
 use thalweg_operations::{Warned, values};
 use thalweg_units::timestamp;
 
-use super::frame::{Step, forbidden, head, may_consume};
+use super::frame::{Step, head, may_consume};
 use super::plan;
 use crate::error::HttpError;
 use crate::extract::{Form, Path, Query};
@@ -115,7 +115,7 @@ fn effect(planned: &Warned<ResetPlan>, moment: &str) -> Html {
 fn moment_note(moment: &str) -> Html {
     html! {
         @if !moment.is_empty() {
-            p #reset-moment { "The position is the first record from " code { (ui::name(moment)) } " (UTC) on." }
+            p #reset-moment { "The position is the first record at or after " code { (ui::name(moment)) } " (UTC)." }
         }
     }
 }
@@ -124,7 +124,7 @@ async fn done(viewer: &Viewer, plan: &ResetPlan, moment: &str) -> Html {
     let offsets = plan.offsets();
     let mut former = plan.former.clone();
     former.retain(|partition, _| offsets.contains_key(partition));
-    // Without a preview, Undo asks first. A queue always needs that question.
+    // Undo acts at once if its form carries a preview. For a queue it has none, so it asks first.
     let undo = if plan.is_queue || former.is_empty() {
         None
     } else {
@@ -223,7 +223,7 @@ impl Wanted {
 
 fn confirmation(viewer: &Viewer, plan: &ResetPlan, moment: &str) -> Html {
     if !may_consume(viewer, &plan.group) {
-        return forbidden(viewer);
+        return form::not_offered(viewer);
     }
     let is_active = !plan.members.is_empty();
     html! {

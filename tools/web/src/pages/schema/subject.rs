@@ -56,7 +56,7 @@ async fn page(
     let body = html! {
         (versions(&shown))
         @if shown.deleted_versions.contains(&shown.version) {
-            (ui::notice(Tone::Warn, &html! { "This version is soft-deleted. Its records can still be decoded." }))
+            (ui::notice(Tone::Warn, &html! { "This version is soft-deleted. Records that use it can still be decoded." }))
         }
         @if let Some(earlier) = &earlier {
             @let before = schemas::readable(earlier.document.format(), &earlier.document.schema);

@@ -97,7 +97,7 @@ impl Growth {
         let href = links::topic(topic);
         let action = format!("{href}/add-partitions");
         let body = html! {
-            @if !may_add { (form::not_offered()) }
+            @if !may_add { (form::not_offered(viewer)) }
             form #partitions-form .form method="post" action=(action) data-command={ (action) "/command" } {
                 (form::error(error))
                 (question::previewed(&losses))
@@ -107,7 +107,7 @@ impl Growth {
                         value=(self.partitions) required autofocus;
                     small { "The topic has " (values::count(count, "partition")) ". Partitions cannot be removed." }
                 }
-                (ui::notice(Tone::Warn, &ui::prose(&topics::moved_keys_note(topic))))
+                (ui::notice(Tone::Warn, &html! { (ui::prose(&topics::moved_keys_note(topic))) "." }))
                 @if !losses.is_empty() {
                     div #losses { (form::warnings(&losses.sentences)) }
                     label.check {

@@ -102,7 +102,7 @@ impl NewTopic {
     fn page(&self, viewer: &Viewer, error: Option<&HttpError>) -> Response {
         let may_create = viewer.may(Operation::Create, AclResource::AnyTopic);
         let body = html! {
-            @if !may_create { (form::not_offered()) }
+            @if !may_create { (form::not_offered(viewer)) }
             form #create-form .form method="post" action="/new-topic" data-command="/new-topic/command" {
                 (form::error(error))
                 label.field {

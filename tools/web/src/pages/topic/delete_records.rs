@@ -181,7 +181,7 @@ fn confirmation(viewer: &Viewer, topic: &str, wanted: &Wanted, preview: &Deletio
         (question::previewed(preview))
     };
     if !viewer.may(Operation::Delete, AclResource::Topic(topic)) {
-        return html! { (effect) (form::not_offered()) };
+        return html! { (effect) (form::not_offered(viewer)) };
     }
     let action = format!("{}/delete-records", links::topic(topic));
     DeletionConfirmation::form_with_button(&action, "Delete the records", topic, &effect)

@@ -84,13 +84,13 @@ async fn edit(
     else {
         let fields = DraftFields::with_subjects(&subjects);
         let offers = SchemaOffers::find(&caller, subjects, &fields).await;
-        return Ok(page(&viewer, &topic, &fields, &offers, &html! {}));
+        return Ok(page(&viewer, &topic, &fields, &offers, &html! {}, None));
     };
     let isolation = Isolation::ReadUncommitted;
     let record = read::record(&viewer.client, &topic, partition, offset, isolation).await?;
     let (fields, warnings) = copy::fields_of(&viewer, &caller, &record).await;
     let offers = SchemaOffers::find(&caller, subjects, &fields).await;
-    Ok(page(&viewer, &topic, &fields, &offers, &form::warnings(&warnings)))
+    Ok(page(&viewer, &topic, &fields, &offers, &form::warnings(&warnings), None))
 }
 
 async fn command(
@@ -133,7 +133,7 @@ async fn publish(
             };
             let subjects = subjects_of_topic(&viewer.registry(), &topic).await;
             let offers = SchemaOffers::find(&caller, subjects, &fields).await;
-            form::with_status(page(&viewer, &topic, &fields, &offers, &notice), Some(&error))
+            page(&viewer, &topic, &fields, &offers, &notice, Some(&error))
         }
     }
 }
@@ -278,11 +278,13 @@ fn page(
     fields: &DraftFields,
     offers: &SchemaOffers,
     notice: &Html,
+    refusal: Option<&HttpError>,
 ) -> Response {
     let href = links::topic(topic);
+    let lacks_partition = refusal.is_some_and(|it| it.error == "unknown_partition");
     let may_publish = viewer.may(Operation::Write, AclResource::Topic(topic));
     let body = html! {
-        @if !may_publish { (form::not_offered()) }
+        @if !may_publish { (form::not_offered(viewer)) }
         form #publish-form .form method="post" action={ (href) "/publish" } data-command={ (href) "/publish/command" } {
             (notice)
             input #publish-original-key type="hidden" name="original_key" value=(fields.original_key);
@@ -295,7 +297,7 @@ fn page(
             @if let Some(example) = &offers.key_example { (example_button("publish-key", &fields.key_schema, example)) }
             label.field {
                 span { "Value" }
-                textarea #publish-value .mono name="value" rows="10" spellcheck="false" autofocus
+                textarea #publish-value .mono name="value" rows="10" spellcheck="false" autofocus[!lacks_partition]
                     placeholder=[offers.value_example.as_ref().map(|example| &example.json)] {
                     (form::area_text(&fields.value))
                 }
@@ -319,7 +321,8 @@ fn page(
             }
             label.field {
                 span { "Partition" }
-                input #publish-partition name="partition" type="number" min="0" value=(fields.partition) placeholder="chosen by key";
+                input #publish-partition name="partition" type="number" min="0" value=(fields.partition) placeholder="chosen by key"
+                    autofocus[lacks_partition];
                 small { "A record replaces or deletes a key only in the same partition. A copy keeps its partition until you change its key." }
             }
             div.buttons {
@@ -330,7 +333,7 @@ fn page(
             (fields.command(topic).markup(viewer))
         }
     };
-    viewer.page(head(topic), &body)
+    form::with_status(viewer.page(head(topic), &body), refusal)
 }
 
 fn head(topic: &str) -> PageHead {

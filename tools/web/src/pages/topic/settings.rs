@@ -79,7 +79,9 @@ async fn alter(
 ) -> Result<Response, HttpError> {
     let report = match setting.losses(&viewer, &name).await {
         Ok(losses) => {
+            // Only the answer to the question carries a preview.
             let outdated = question::check(&viewer, &losses).err();
+            let outdated = outdated.filter(|_| setting.confirm.is_some());
             if outdated.is_some() || (setting.confirm.is_none() && !losses.is_empty()) {
                 let question = html! {
                     (form::error(outdated.as_ref())) (setting.question(&viewer, &name, &losses))
@@ -211,7 +213,7 @@ fn deletion_form(viewer: &Viewer, preview: &TopicDeletionPreview) -> Html {
     DeletionConfirmation::form(&action, "topic", topic, &effect)
 }
 
-/// It has no outlook if the viewer may not describe the cluster.
+/// It may have no outlook if the viewer may not describe the cluster.
 async fn deletion_preview(viewer: &Viewer, topic: &DescribedTopic) -> TopicDeletionPreview {
     let admin = viewer.client.admin();
     if viewer.snapshot.refusal.is_none()
