@@ -45,8 +45,8 @@ async fn terraform_changes_the_replication_factor_in_place() {
         assert_eq!(replicas, to.map(ids));
         let image = cluster.image();
         let topic = image.topic_named("events").unwrap();
-        // As with `topic alter`, the topic keeps the minimum that it was created with.
-        let expected = (to[0].len(), 1);
+        // As with `topic alter`, a topic that grows to three replicas then needs two in sync.
+        let expected = (to[0].len(), to[0].len().min(2));
         assert_eq!((topic.replication_factor(), topic.insync_replicas_min()), expected);
     }
     let mut client = KafkaClient::connect(cluster.broker(3)).await;

@@ -289,7 +289,10 @@ impl<'a> Sim<'a> {
         })?;
         self.written = Written::of(&as_written.stored());
         let records = with_context(&self.world, self.now, |context| groups.loaded(context).records);
-        demand(!is_whole || self.topics_stale || records.is_empty(), || {
+        // A load may note the new partitions of a topic that no member reads. That assigns nothing.
+        let is_start =
+            |it: &ShardRecord| matches!(it, ShardRecord::Start(..) | ShardRecord::Subscription(..));
+        demand(!is_whole || self.topics_stale || records.iter().all(is_start), || {
             format!("a load alone has changed assignments: {records:?}")
         })?;
         self.topics_stale = false;
