@@ -268,7 +268,8 @@ fn groups() {
     let commits = commits["value"].as_f64();
     let flushes = flushes["value"].as_f64();
     assert!(flushes.unwrap() >= commits.unwrap() * 0.9, "{measured}");
-    // One record for each offset, and one for each of the two groups.
-    assert_eq!(figure("records read, 2000 offsets in 1 shard")["value"], 2_002.0);
+    // One record for each offset. Each of the two groups has a record for itself, its subscription
+    // and its first run.
+    assert_eq!(figure("records read, 2000 offsets in 1 shard")["value"], 2_006.0);
     assert_eq!(figure("until a group of 10")["aim"], 1.0);
 }
