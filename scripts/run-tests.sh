@@ -55,7 +55,7 @@ list_programs() {
     local manifest='"manifest_path":"([^"]*)/Cargo.toml"' target='"kind":\["([a-z]*)"[^}]*"name":"([^"]*)"'
     local executable='"profile":[^}]*"test":true.*"executable":"([^"]*)"' root folder kind name path
     local options=(--no-run)
-    [ $part != short ] || options+=("${short_targets[@]}")
+    [ "$part" != short ] || options+=("${short_targets[@]}")
     root=$(pwd -P)
     cargo_test "${options[@]}" --message-format json-render-diagnostics |
         sed -nE "s%.*$manifest.*$target.*$executable.*%\1|\2|\3|\4%p" | sort |
@@ -138,7 +138,7 @@ if [ ! -s "$results/programs" ]; then
     echo "found no test program in Cargo's messages; adapt list_programs in $0" >&2
     exit 2
 fi
-[ $# != 0 ] || [ $part = short ] || echo all:docs >>"$results/programs"
+[ $# != 0 ] || [ "$part" = short ] || echo all:docs >>"$results/programs"
 echo "Each program reports when it ends. Until then its output is in $results."
 
 SECONDS=0
