@@ -29,8 +29,10 @@ def violations(
     for name, why, needed in breaks(released, current):
         if needed not in announced:
             yield name, f"{why}; keep it, or name `{needed}` in the changelog's table for upgrading"
+    removed = [promises for name, promises in released.items() if name not in current]
     for name, promises in sorted(current.items()):
-        before = released.get(name, set())
+        # A renamed type is not new. Its former name is a break like any other.
+        before = released.get(name, promises if promises in removed else set())
         if WIRE_MESSAGE in promises - before:
             yield name, "is a newly exposed wire message; give the client a type of its own"
         if is_exhaustive(promises) and not is_exhaustive(before):

@@ -147,6 +147,12 @@ class AnnouncementTest(unittest.TestCase):
                 [(_, why)] = violations(released, current, names - {name})
                 self.assertIn(f"name `{name}` in the changelog", why)
 
+    def test_renamed_type_is_not_new(self) -> None:
+        promises = {EXHAUSTIVE, WIRE_MESSAGE}
+        self.assertEqual(list(violations({"c::A": promises}, {"c::B": promises}, {"A"})), [])
+        grown = {"c::B": {*promises, "field x: u8"}}
+        self.assertEqual(len(list(violations({"c::A": promises}, grown, {"A"}))), 2)
+
     def test_rules_for_new_types_allow_no_exception(self) -> None:
         current = {"c::A": {EXHAUSTIVE, WIRE_MESSAGE}}
         self.assertEqual(len(list(violations({}, current, {"A"}))), 2)
