@@ -32,7 +32,7 @@ impl MetadataVersions {
     pub fn describe(self) -> String {
         let Self { cluster, of_all, .. } = self;
         let state = if cluster < of_all {
-            "brokers can be downgraded until `thalweg cluster upgrade` or `upgrade_delay_ms` raises it"
+            "brokers can be downgraded to the previous release until `thalweg cluster upgrade` or `upgrade_delay_ms` raises it"
         } else if self.can_downgrade() {
             "not all brokers are upgraded; the others can be downgraded"
         } else {
