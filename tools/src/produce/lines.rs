@@ -215,6 +215,7 @@ impl Reader {
         let mut sample =
             (self.shape.format == Format::Value && !self.shape.is_json()).then(Vec::new);
         let mut has_warned = false;
+        let mut may_warn_of_nul = !is_exact;
         loop {
             let filled = buffer.len();
             if filled > bytes_max {
@@ -244,6 +245,12 @@ impl Reader {
                 check_lines(lines).map_err(io::Error::other)?;
                 piece.warnings.extend(warning_about_lines(name, lines).filter(|_| !has_warned));
                 has_warned |= !piece.warnings.is_empty();
+            }
+            if may_warn_of_nul && let Some(LinePosition { line, .. }) = piece.first_accepted_nul() {
+                piece
+                    .warnings
+                    .push(format!("line {line} has a NUL; such lines are sent as they are"));
+                may_warn_of_nul = false;
             }
             sample.take_if(|_| line > SAMPLE_LINES);
             let is_gone = !piece.bytes.is_empty() && !self.send(piece, name);

@@ -44,6 +44,14 @@ impl LineChunk {
         (line..).map(move |line| LinePosition { file, line }).zip(lines)
     }
 
+    /// The first line with a NUL, unless the chunk has a line that is refused.
+    pub(super) fn first_accepted_nul(&self) -> Option<LinePosition> {
+        if !self.bytes.contains(&0) || self.first_line_without_text().is_some() {
+            return None;
+        }
+        self.lines().find(|(_, line)| line.contains(&0)).map(|(position, _)| position)
+    }
+
     /// The first line that is not UTF-8 text, unless any bytes are allowed.
     pub(super) fn first_line_without_text(&self) -> Option<(LinePosition, &[u8])> {
         // One check of the whole chunk is faster, and nearly always enough.

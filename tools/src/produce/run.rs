@@ -24,7 +24,8 @@ use super::sink::Sink;
 use super::summary::ProduceCounts;
 
 /// The hint for lines that are not text.
-const EXACT_HINT: &str = "`--format bytes` publishes the bytes between line ends as they are";
+const EXACT_HINT: &str =
+    "if the records are meant to be binary, `--format bytes` publishes the bytes between line ends";
 
 const STOPPING: &str = "stopping once the lines that were read are delivered; another Ctrl-C or \
     SIGTERM ends the command at once, and may lose those lines";
@@ -137,14 +138,19 @@ impl<'a, S: Sink> Run<'a, S> {
             self.progress.note(warning);
         }
         // JSON needs no check here, because a line that is not text fails to parse below.
-        if !self.shape.is_json()
-            && let Some((position, line)) = piece.first_line_without_text()
-        {
-            let failure = Failure::failed(format!("the line is {}", text::problem(line)));
-            return Err(self.failed(position, failure.with_hint(EXACT_HINT)));
-        }
+        let refused = if self.shape.is_json() { None } else { piece.first_line_without_text() };
+        let has_begun = self.counts.sent > 0;
         self.router.renew();
         for (position, line) in piece.lines() {
+            // Once records are sent, all lines before the refused line follow, so that the user can
+            // continue there.
+            if let Some((refused_position, refused_line)) = refused
+                && (position == refused_position || !has_begun)
+            {
+                let failure =
+                    Failure::failed(format!("the line is {}", text::problem(refused_line)));
+                return Err(self.failed(refused_position, failure.with_hint(EXACT_HINT)));
+            }
             let draft = self
                 .shape
                 .draft(line)

@@ -51,8 +51,21 @@ fn nul_in_the_middle_of_a_log_is_published() {
     let (_folder, broker) = broker();
     broker.run(&["topic", "create", "logs", "-p", "1"]).good();
     let log = "first\nsecond\n\0\0\0third\nfourth\n";
-    broker.run_with(&["produce", "logs"], log.as_bytes()).good();
+    let published = broker.run_with(&["produce", "logs"], log.as_bytes()).good();
+    assert!(published.stderr.contains("line 3 has a NUL"), "{published:?}");
     assert_eq!(consumed(&broker, "logs", "%v"), log);
+}
+
+/// The user can continue at the line that the error names.
+#[test]
+fn large_file_is_published_up_to_its_refused_line() {
+    let (folder, broker) = broker();
+    broker.run(&["topic", "create", "events"]).good();
+    let file = folder.path().join("events.txt");
+    let lines = format!("{}\n", "a".repeat(99)).repeat(3_000);
+    std::fs::write(&file, [lines.as_bytes(), b"gr\xFCn\nlast\n"].concat()).unwrap();
+    broker.run(&["produce", "events", "--file", file.to_str().unwrap()]).failed(1, &["line 3001"]);
+    assert_eq!(broker.records("events"), 3_000);
 }
 
 /// Text in other encodings and binary data are refused, from a file and from a pipe.
