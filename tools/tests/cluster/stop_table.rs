@@ -143,8 +143,10 @@ impl Site {
     /// Returns when the worker has finished this many jobs, so none was removed before.
     fn work(&self, jobs: u64) -> tokio::task::JoinHandle<()> {
         let line = format!("work mail --count {jobs} -- wc -c");
-        let mut command = self.broker.command(&line.split(' ').collect::<Vec<_>>());
-        tokio::task::spawn_blocking(move || assert!(command.output().unwrap().status.success()))
+        let command = self.broker.command(&line.split(' ').collect::<Vec<_>>());
+        // A failed test would otherwise wait for the worker, which never ends without its broker.
+        let output = tokio::process::Command::from(command).kill_on_drop(true).output();
+        tokio::spawn(async move { assert!(output.await.unwrap().status.success()) })
     }
 
     /// Waits until the check has a hint for the stop that contains `text`.
