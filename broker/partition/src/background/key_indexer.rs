@@ -148,15 +148,18 @@ impl Rounds {
         let reader = partition.reader();
         // Times come first: their work is rare, and the keys of a busy log may never be finished.
         let step = match reader.index_times(&self.index) {
-            Ok(KeyIndexStep::Idle) => reader.index_keys(partition.high_watermark(), &self.index),
+            Ok(KeyIndexStep::Idle) => {
+                let step = reader.index_keys(partition.high_watermark(), &self.index);
+                if let Ok(KeyIndexStep::Worked { bytes_read }) = step {
+                    metrics.key_index_read_bytes.increment(bytes_read);
+                }
+                step
+            }
             step => step,
         };
         match step {
             Ok(KeyIndexStep::Idle | KeyIndexStep::Paused) => None,
-            Ok(KeyIndexStep::Worked { bytes_read }) => {
-                metrics.key_index_read_bytes.increment(bytes_read);
-                Some(bytes_read)
-            }
+            Ok(KeyIndexStep::Worked { bytes_read }) => Some(bytes_read),
             Err(_) if partition.is_deleted() => None,
             Err(error) => {
                 let retry_after = self.options.interval.saturating_mul(RETRY_AFTER_INTERVALS);
