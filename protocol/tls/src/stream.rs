@@ -1,12 +1,13 @@
 //! A TCP connection, plain or with TLS.
 //!
 //! Owns the socket and the buffers of TLS. Never waits with a deadline, except when it closes. A
-//! plain stream adds no lock, copy or system call to those of its socket.
+//! plain stream adds no lock, copy or system call to the reads and writes of its socket.
 //!
 //! With TLS, bytes can wait in the stream in both directions, where the socket's readiness does not
 //! show them: see [`ReadHalf::readable`] and [`WriteHalf::needs_flush`].
 
 mod halves;
+mod pacing;
 mod records;
 #[cfg(test)]
 mod tests;
@@ -25,6 +26,7 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 
 pub use self::halves::{ReadHalf, WriteHalf};
+use self::pacing::avoid_local_pacing;
 pub use self::records::WRITE_BYTES_MAX;
 use self::records::{Records, invalid, locked};
 
@@ -59,6 +61,8 @@ pub struct Detached {
 impl Stream {
     /// A stream without TLS.
     pub fn plain(socket: TcpStream) -> Self {
+        // A system that refuses the option only loses the gain in speed.
+        drop(avoid_local_pacing(&socket));
         let (reader, writer) = socket.into_split();
         Self { reader, writer: Arc::new(writer), records: None }
     }
