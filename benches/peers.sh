@@ -6,6 +6,8 @@
 #   PEER=nats benches/peers.sh         against NATS JetStream, each side with its own client; needs Go instead of Java
 #   PEER=PATH benches/peers.sh         against this other Thalweg binary, the baseline; only the Java rows need Java
 #   TLS=1 benches/peers.sh             librdkafka's rows with TLS, also between brokers; needs OpenSSL's headers
+#   CONGESTION=bbr benches/peers.sh    this congestion control instead of reno; `system` needs no network namespace
+#   LINK=veth ROWS=consume benches/peers.sh    the client behind a veth pair; see peers/network.sh
 #   ROWS='flushed' benches/peers.sh    the rows whose names match
 #   ROWS=production benches/peers.sh   latency and cost of a record with 1,000 partitions; see peers/production.sh
 #   ROWS=queues benches/peers.sh       workers that share the backlog of a queue
@@ -48,6 +50,7 @@ source benches/peers/kafka-broker.sh
 source benches/peers/thalweg-broker.sh
 source benches/peers/nats-broker.sh
 source benches/peers/sides.sh
+source benches/peers/network.sh
 source benches/peers/clients.sh
 source benches/peers/rounds.sh
 source benches/peers/old-records.sh
@@ -187,15 +190,18 @@ use_tls() {
 selected=$(selected_clients)
 [ -n "$selected" ] || fail "no row for this peer and these clients has a name like ${ROWS:-}"
 if selects_production; then check_production_settings; fi
+check_network_settings
 
 begin_run peers
 : >"$results/rounds.txt"
 # The trap has its own name for the folder, because `work` is a side's folder while that side starts.
 run_folder=$work
-trap 'work=$run_folder; stop_production_client; discard_sides; rm -rf "$work"' EXIT
+trap 'work=$run_folder; stop_production_client; discard_sides; remove_network; rm -rf "$work"' EXIT
 
 [ -z "${TLS:-}" ] || use_tls
 prepare_programs
+if needs_namespace; then repeat_in_namespace; fi
+set_up_network
 compare_sides 1 "${one_broker[@]}"
 compare_sides 3 "${three_brokers[@]}"
 if selects_production; then compare_production; fi

@@ -30,7 +30,7 @@ build_c_clients() {
 
 # within_deadline <command>...: ends with 124 if the command takes too long. The command stays in the foreground, so that an
 # interrupt from the terminal reaches it.
-within_deadline() { timeout --foreground --kill-after 10 "$deadline_seconds" "$@"; }
+within_deadline() { timeout --foreground --kill-after 10 "$deadline_seconds" "${at_client[@]}" "$@"; }
 
 # drive <side>
 drive() {

@@ -28,7 +28,7 @@ start_kafka() {
 # start_kafka_broker <number> <port of the controller> <brokers>
 start_kafka_broker() {
     local address settings=$work/kafka-$1.properties
-    address=127.0.0.1:$(free_port)
+    address=${broker_host:-127.0.0.1}:$(free_port)
     cat >"$settings" <<END
 process.roles=broker$([ "$1" = 1 ] && echo ,controller)
 node.id=$1

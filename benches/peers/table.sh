@@ -77,4 +77,5 @@ remark_on_programs() {
     [[ $selected != *java* ]] || driven+=", unless a row names another client"
     [ "$clients" = same ] || driven="each side had its own client"
     remark "The peer is ${version_of[$peer]}, and $driven."
+    remark_on_network
 }

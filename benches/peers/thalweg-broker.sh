@@ -9,7 +9,7 @@ start_thalweg() {
     local number
     thalweg_address=
     for number in $(seq "$1"); do
-        thalweg_addresses[number]=127.0.0.1:$(free_port)
+        thalweg_addresses[number]=${broker_host:-127.0.0.1}:$(free_port)
         thalweg_http_addresses[number]=127.0.0.1:$(free_port)
         thalweg_address+=${thalweg_address:+,}${thalweg_addresses[number]}
         rm -f "$work/thalweg-$number.txt"
