@@ -218,7 +218,7 @@ bench: release ## what this machine can do, and what a broker makes of it
 		echo; target/release/thalweg bench $$workload --embedded --record-size 1024 --duration 10s || exit 1; \
 	done
 
-bench-all: $(if $(THALWEG),,release) ## measure one build, and write every table of docs/performance.md; 80 minutes on a quiet machine; TRIAL=1 only tries the scripts
+bench-all: $(if $(THALWEG),,release) ## measure one build, and write every table of docs/reference/benchmarks.md; 90 minutes on a quiet machine; TRIAL=1 only tries the scripts
 	@python3 -B benches/report/measure_all.py
 
 # The first lines of each script say what it measures, and which time, disk and programs it needs.

@@ -1,12 +1,12 @@
-"""Writes figures into docs/performance.md, its chart, the README and the page on sizing.
+"""Writes figures into docs/reference/benchmarks.md, the chart, and the pages that repeat some.
 
     pages.py                        writes the other files again, from the tables that the page has
     pages.py SECTION FILE BINARY    first replaces one section by the figures of a run with BINARY
 
 A generated part stands between `<!-- figures: NAME -->` and `<!-- /figures -->`. In the page, NAME
-is a section, `build` for the origin of all figures, or `chart`. In the README, it is a headline. On
-the page on sizing, it is a ceiling. The other files are made from the page's tables, so all of them
-agree.
+is a section, or `build` for the origin of all figures. It is `chart` in docs/performance.md, a
+headline in the README, and a ceiling on the page on sizing. The other files are made from the
+page's tables, so all of them agree.
 """
 
 import re
@@ -21,9 +21,10 @@ from sections import CEILINGS, HEADLINES, SECTIONS, Headline
 from tables import Figures, read_rows
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, README = ROOT / "docs/performance.md", ROOT / "README.md"
+PAGE, README = ROOT / "docs/reference/benchmarks.md", ROOT / "README.md"
+OVERVIEW = ROOT / "docs/performance.md"
 SIZING = ROOT / "docs/operating/sizing.md"
-CHART = PAGE.with_suffix(".svg")
+CHART = OVERVIEW.with_suffix(".svg")
 PART = re.compile(r"<!-- figures: (\S+) -->(.*?)<!-- /figures -->", re.DOTALL)
 
 
@@ -65,14 +66,15 @@ def headline_text(headline: Headline, section: str) -> str:
 
 
 def derived_files(page: str) -> dict[Path, str]:
-    """The page with its link to the chart, the chart, the README, and the page on sizing."""
+    """The page itself, the chart, the overview that shows it, the README, and the page on sizing."""
     sections = parts(page)
     ratios = read_ratios(sections)
     picture = f"\n\n![{alternative_text(ratios)}]({CHART.name})\n\n"
     headlines = {name: headline_text(it, sections[it.section]) for name, it in HEADLINES.items()}
     ceilings = {name: headline_text(it, sections[it.section]) for name, it in CEILINGS.items()}
     return {
-        PAGE: replace_parts(page, {"chart": picture}),
+        PAGE: page,
+        OVERVIEW: replace_parts(OVERVIEW.read_text(encoding="utf-8"), {"chart": picture}),
         CHART: draw(ratios),
         README: replace_parts(README.read_text(encoding="utf-8"), headlines),
         SIZING: replace_parts(SIZING.read_text(encoding="utf-8"), ceilings),

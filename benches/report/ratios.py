@@ -1,4 +1,4 @@
-"""Reads Thalweg's ratios against Kafka from the tables of docs/performance.md."""
+"""Reads Thalweg's ratios against Kafka from the tables of docs/reference/benchmarks.md."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -7,7 +7,13 @@ from tables import Row, number, read_rows, rounded
 
 RATE, EFFICIENCY = "rate", "work per CPU second"
 # The sections that compare with Kafka, and the prefix of their workloads.
-PREFIXES = {"kafka": "", "kafka-synced": "", "kafka-tls": "TLS: "}
+PREFIXES = {
+    "kafka": "",
+    "link-bbr": "link with BBR: ",
+    "own-clients": "own clients: ",
+    "kafka-synced": "",
+    "kafka-tls": "TLS: ",
+}
 # The headings of benches/peers/table.sh.
 RATE_HEADING, RATE_RANGE = "Thalweg / Kafka", "range"
 CPU_HEADING, CPU_RANGE = "'s CPU, ", "range of Kafka / Thalweg"

@@ -8,6 +8,7 @@ from xml.etree.ElementTree import Element, fromstring
 from chart import LEFT, RIGHT, alternative_text, draw
 from pages import (
     CHART,
+    OVERVIEW,
     PAGE,
     README,
     ROOT,
@@ -155,7 +156,6 @@ class Pages(unittest.TestCase):
     def test_failed_section_is_named_and_loses_its_figures(self) -> None:
         measured = {"starts": figures("table|figure|result", "row|new|1")}
         written = parts(fill_page(self.page, "The origin.", measured))
-        del written["chart"]
         self.assertIn("| new | 1.00 |", written.pop("starts"))
         self.assertIn("The origin. These sections could not run: `broker`", written.pop("build"))
         for name, part in written.items():
@@ -165,7 +165,7 @@ class Pages(unittest.TestCase):
         files = derived_files(fill_page(self.page, "", {}))
         headlines = set(parts(files[README]).values())
         self.assertEqual(headlines, {"(not measured)"})
-        self.assertIn("No ratio was measured.", parts(files[PAGE])["chart"])
+        self.assertIn("No ratio was measured.", parts(files[OVERVIEW])["chart"])
         self.assertNotIn("1 KiB", files[CHART])
 
     def test_single_section_names_its_build_and_changes_no_other(self) -> None:
@@ -192,7 +192,7 @@ class Pages(unittest.TestCase):
             derived_files(page)
 
     def test_page_has_each_section_and_no_other_table(self) -> None:
-        names = ["chart", "build", *(it.name for it in SECTIONS)]
+        names = ["build", *(it.name for it in SECTIONS)]
         self.assertEqual(list(parts(self.page)), names)
         self.assertNotIn("\n|", fill_page(self.page, "", {}))
 

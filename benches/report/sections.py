@@ -1,4 +1,4 @@
-"""The sections of docs/performance.md with their commands, and the figures of other pages."""
+"""The sections of docs/reference/benchmarks.md with their commands, and other pages' figures."""
 
 from dataclasses import dataclass, field
 
@@ -46,6 +46,7 @@ KAFKA_ROWS = [
     "consume 1 KiB, older than a minute, four groups",
     "three brokers: produce 1 KiB, batches of 1 MB",
 ]
+READING_ROWS = [CONSUME, "consume 1 KiB, four groups"]
 KAFKA_SYNCED_ROWS = [
     "transactions of ten records",
     "transactions of ten records, flushed",
@@ -69,6 +70,9 @@ SECTIONS = [
     Section("partitions", "partitions.sh", 3, trial="LATENCY_SECONDS=1 PEAK_SECONDS=1"),
     Section("production", "peers.sh", 4, PRODUCTION, "RATES=125 ROUND_MS=500 WARM_UPS_MAX=0"),
     peer("kafka", 11, KAFKA_ROWS),
+    peer("link-reno", 2, READING_ROWS, LINK="veth", CONGESTION="reno"),
+    peer("link-bbr", 2, READING_ROWS, LINK="veth", CONGESTION="bbr"),
+    peer("own-clients", 3, [PRODUCE, CONSUME], CLIENTS="own"),
     peer("kafka-synced", 6, KAFKA_SYNCED_ROWS),
     peer("kafka-tls", 2, [PRODUCE, CONSUME], TLS="1"),
     peer("nats", 2, [PRODUCE, CONSUME, SINGLE, QUEUE], PEER="nats"),
