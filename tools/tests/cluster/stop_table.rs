@@ -218,6 +218,23 @@ async fn goes_on(kind: Kind, stop: Stop) {
     assert!(newest.take(kept.try_into().unwrap()).eq((count - kept..count).rev()), "{stored}");
 }
 
+/// The queue holds all records until the stop, so compaction has only the last space for its copies.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
+async fn late_worker_ends_the_stop_of_a_compacted_topic() {
+    let site = Site::start(Kind::CompactedQueue, Stop::Flood);
+    let keys = site.records_in(60);
+    let admin = client_of(&site.broker).admin();
+    let producer = site.producer(Duration::ZERO).await;
+    let mut count = 0;
+    while stop_of(&admin, "team.main").await.is_none() {
+        assert!(count < site.records_in(110), "the topic is not stopped");
+        count += u64::from(publish(&producer, count % keys).await.is_ok());
+    }
+    site.work(count).await.unwrap();
+    until_async("it resumes", async || publish(&producer, 0).await).await;
+}
+
 /// Nothing hurries the compaction while `share_disks` is off, so the topic fills the disk.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs root"]

@@ -34,6 +34,9 @@ use crate::queue_holds::QueueHolds;
 /// The pause before a log whose run failed is tried again.
 const RETRY_AFTER: Duration = Duration::from_mins(5);
 
+/// That pause for a stopped topic, which may take no records until a run has freed space.
+const RETRY_STOPPED_AFTER: Duration = Duration::from_secs(5);
+
 /// How long a requested run waits until the segment that it has closed is synced and committed.
 const STABLE_WITHIN: Duration = Duration::from_secs(10);
 
@@ -499,8 +502,10 @@ impl Worker {
             Err(error) => {
                 self.metrics.failed();
                 let is_new = partition.is_new_fault("compaction", &error);
-                thalweg_runtime::warn_or_debug!(is_new, %partition, %error, retry_after = ?RETRY_AFTER, "compaction failed");
-                let retry_at = self.clock.now().plus(RETRY_AFTER);
+                let is_stopped = partition.slack_bytes() == 0;
+                let retry_after = if is_stopped { RETRY_STOPPED_AFTER } else { RETRY_AFTER };
+                thalweg_runtime::warn_or_debug!(is_new, %partition, %error, ?retry_after, "compaction failed");
+                let retry_at = self.clock.now().plus(retry_after);
                 self.note(topic_partition, |log| {
                     log.is_asked = false;
                     log.interruptions = 0;

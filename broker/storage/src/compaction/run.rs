@@ -238,6 +238,8 @@ impl Run<'_> {
             return Err(CompactionError::Interrupted);
         }
         let shared = &self.reader.shared;
+        // The last check may have counted the copy of the previous group as used space.
+        shared.dir.check_space();
         if self.may_use_full_disk(group) {
             shared.dir.before_delete()?;
         } else {
