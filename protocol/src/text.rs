@@ -15,6 +15,10 @@ pub fn is_invisible(character: char) -> bool {
 /// Escapes the [invisible](is_invisible) characters in a client's text, so that it cannot command a
 /// terminal or forge a line.
 pub fn printable(text: &str) -> String {
+    // Most texts are copied at once. Without an early end, the compiler tests many bytes together.
+    if text.bytes().fold(true, |is_plain, byte| is_plain & matches!(byte, b' '..=b'~')) {
+        return text.to_owned();
+    }
     let mut printable = String::with_capacity(text.len());
     for char in text.chars() {
         if is_invisible(char) {
