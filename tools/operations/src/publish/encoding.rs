@@ -180,6 +180,13 @@ impl Encoders {
         warnings
     }
 
+    /// Names the schemas of key and value. `None` if there is neither.
+    pub(super) fn names(&self) -> Option<String> {
+        let name = |encoder: &Arc<VersionEncoder>| format!("{} {}", encoder.name, encoder.id);
+        let names = [&self.key, &self.value].map(|encoder| encoder.as_ref().map(name));
+        names.iter().any(Option::is_some).then(|| format!("{names:?}"))
+    }
+
     pub fn key_example(&self) -> Option<SchemaExample> {
         self.key.as_deref().and_then(SchemaExample::of)
     }
