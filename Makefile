@@ -222,7 +222,7 @@ bench-all: $(if $(THALWEG),,release) ## measure one build, and write every table
 	@python3 -B benches/report/measure_all.py
 
 # The first lines of each script say what it measures, and which time, disk and programs it needs.
-BENCHMARKS := workloads peers starts scale background moves tiering migration partitions search registry http
+BENCHMARKS := workloads peers starts scale background moves tiering migration partitions search registry http interfaces
 .PHONY: $(BENCHMARKS:%=bench-%)
 $(BENCHMARKS:%=bench-%): bench-%:
 	@benches/$*.sh

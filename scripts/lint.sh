@@ -109,6 +109,7 @@ check_python() {
             ./examples/* | ./packaging/* | */interop/clients | */interop/defaults | */interop/diagnoses | */interop/trash)
                 mypy=(env MYPYPATH=packaging/python "$bin/mypy" --python-executable "$example/.venv/bin/python")
                 ;;
+            ./benches/interfaces) mypy=(env MYPYPATH=benches/scale "$bin/mypy") ;;
             *) mypy=("$bin/mypy") ;;
         esac
         check mypy "${mypy[@]}" --strict --follow-imports silent --no-error-summary --cache-dir target/mypy "${in_folder[@]}"

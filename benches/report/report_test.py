@@ -27,6 +27,7 @@ HELPERS = {
     "peers.sh": ["benches/peers/table.sh", "benches/peers/production.sh"],
     "registry.sh": ["benches/registry/measure.py"],
     "http.sh": ["scripts/console/bench.py"],
+    "interfaces.sh": [str(it.relative_to(ROOT)) for it in ROOT.glob("benches/interfaces/*.py")],
     "background.sh": ["benches/scale/background.py"],
     "scale.sh": [f"benches/scale/{file.name}" for file in ROOT.glob("benches/scale/*.py")],
 }
