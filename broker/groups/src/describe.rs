@@ -16,8 +16,8 @@ use crate::options::{ClusterTopics, GroupContext};
 use crate::partitions::Partitions;
 use crate::record::Name;
 use crate::request::{
-    CommittedOffset, DescribedGroup, DescribedMember, DescribedOffset, GroupState, ListedGroup,
-    Subscription, by_topic,
+    CommittedOffset, DescribedGroup, DescribedMember, DescribedOffset, GroupFilter, GroupState,
+    ListedGroup, Subscription, by_topic,
 };
 use crate::state::Groups;
 use crate::table::GroupTable;
@@ -106,10 +106,18 @@ pub struct GroupFigures {
 }
 
 impl GroupTable {
-    /// Lists the groups in one of these states, by name. An empty list means all states.
-    pub(crate) fn list(&self, states: &[GroupState]) -> Vec<ListedGroup> {
-        let wanted = |state: GroupState| states.is_empty() || states.contains(&state);
-        let listed = self.iter().map(|(name, group)| ListedGroup {
+    /// Lists the selected groups, by name.
+    pub(crate) fn list(
+        &self,
+        filter: &GroupFilter,
+        topics: &dyn ClusterTopics,
+    ) -> Vec<ListedGroup> {
+        let GroupFilter { states, topic } = filter;
+        let wanted = self.iter().filter(|(_, group)| {
+            (states.is_empty() || states.contains(&group.state()))
+                && topic.as_ref().is_none_or(|topic| group.has_offset_in(topic, topics))
+        });
+        let listed = wanted.map(|(name, group)| ListedGroup {
             group: name.to_string(),
             kind: group.kind(),
             state: group.state(),
@@ -117,7 +125,7 @@ impl GroupTable {
             protocol_type: group.classic.protocol_type().to_owned(),
             members: group.count(),
         });
-        let mut listed: Vec<_> = listed.filter(|group| wanted(group.state)).collect();
+        let mut listed: Vec<_> = listed.collect();
         listed.sort_by(|a, b| a.group.cmp(&b.group));
         listed
     }
@@ -275,6 +283,12 @@ impl Group {
             all.extend(Partitions::of_topics(&ids, topics).iter());
         }
         all.into_iter().collect()
+    }
+
+    /// Whether [`Self::describe_offsets`] has a partition of this topic.
+    fn has_offset_in(&self, topic: &str, topics: &dyn ClusterTopics) -> bool {
+        let read = self.read_partitions(&self.classic_owners(topics), topics);
+        read.iter().any(|topic_partition| topics.name_of(topic_partition.topic) == Some(topic))
     }
 
     fn describe_commit(&self, topic_partition: TopicPartition) -> CommittedOffset {

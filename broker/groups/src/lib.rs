@@ -94,8 +94,9 @@ pub use record::{Name, RecordError, ShardRecord};
 pub use request::{
     AssignedTopic, ClassicBytes, Commit, CommitItem, CommittedOffset, CopiedItem, CopyOffsets,
     DeleteOffsets, DescribedGroup, DescribedMember, DescribedOffset, Each, EvictableGroup,
-    FetchOffsets, GroupInMerge, GroupState, Heartbeat, HeartbeatAnswer, ListedGroup, MergeGroup,
-    PendingId, Request, ShardResponse, StoredPosition, Subscription, TransactionalCommit,
+    FetchOffsets, GroupFilter, GroupInMerge, GroupState, Heartbeat, HeartbeatAnswer, ListedGroup,
+    MergeGroup, PendingId, Request, ShardResponse, StoredPosition, Subscription,
+    TransactionalCommit,
 };
 pub use round::Round;
 pub use shard_state::{ShardState, shard_of};

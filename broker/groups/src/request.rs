@@ -314,6 +314,15 @@ pub struct EvictableGroup {
     pub group: Arc<str>,
 }
 
+/// Selects the groups of a list. The default selects all.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GroupFilter {
+    /// An empty list means all states.
+    pub states: Vec<GroupState>,
+    /// Only the groups whose descriptions have an offset in this topic.
+    pub topic: Option<String>,
+}
+
 /// One group in a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedGroup {
@@ -447,8 +456,7 @@ pub enum Request {
     Describe(String),
     Delete(String),
     DeleteOffsets(DeleteOffsets),
-    /// Lists the shard's groups in one of these states. An empty list means all states.
-    List(Vec<GroupState>),
+    List(GroupFilter),
     /// A request about a transactional id.
     Transaction(String, TransactionRequest),
     ListTransactions(TransactionFilter),

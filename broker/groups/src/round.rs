@@ -17,7 +17,7 @@ use crate::notices::Notices;
 use crate::options::{GroupContext, TopicChanges};
 use crate::pattern::Matched;
 use crate::record::{Name, ShardRecord};
-use crate::request::{GroupState, Heartbeat, PendingId, ShardResponse};
+use crate::request::{GroupFilter, Heartbeat, PendingId, ShardResponse};
 use crate::state::Groups;
 use crate::stored::StoredGroup;
 use crate::transaction::{Markers, TransactionDecision};
@@ -56,7 +56,7 @@ pub(crate) enum RoundStep {
     /// A heartbeat that gets its assignment once the targets are computed.
     Advance(Box<Heartbeat>, EpochClaim),
     Describe(String),
-    List(Vec<GroupState>),
+    List(GroupFilter),
 }
 
 impl Groups {
@@ -76,7 +76,9 @@ impl Groups {
             RoundStep::Describe(name) => {
                 self.describe(&name, context).map(|group| ShardResponse::Described(Box::new(group)))
             }
-            RoundStep::List(states) => Ok(ShardResponse::Listed(self.table.list(&states))),
+            RoundStep::List(filter) => {
+                Ok(ShardResponse::Listed(self.table.list(&filter, context.topics)))
+            }
         });
         let answers = answers.collect();
         Round { answers, ..self.take_round() }

@@ -93,7 +93,7 @@ impl ShardState {
             Request::Evict(user, found) => eviction::evict(groups, context, user.as_ref(), found)
                 .map(|()| ShardResponse::Deleted),
             Request::Describe(name) => return RoundStep::Describe(name),
-            Request::List(states) => return RoundStep::List(states),
+            Request::List(filter) => return RoundStep::List(filter),
             Request::Join(join) if groups.table.takes_guests(&join.group) => {
                 guests::join(groups, context, &join)
             }

@@ -84,15 +84,21 @@ impl Admin {
     /// `states` is empty. Shards that are still loading are retried until the API timeout; those
     /// that stay unavailable are listed as missing.
     pub async fn list_groups(&self, states: &[GroupState]) -> Result<GroupListing, AdminError> {
-        self.collect_groups(states).await
+        self.collect_groups(ListGroupsRequest { states: states.to_vec(), topic: None }).await
     }
 
-    fn collect_groups<'a>(
-        &'a self,
-        states: &'a [GroupState],
-    ) -> BoxFuture<'a, Result<GroupListing, AdminError>> {
+    /// Like [`Self::list_groups`], for the groups that have an offset or an assigned partition in
+    /// this topic. A broker of release 0.6.0 lists its other groups, too.
+    pub async fn list_groups_of_topic(&self, topic: &str) -> Result<GroupListing, AdminError> {
+        let topic = Some(topic.to_owned());
+        self.collect_groups(ListGroupsRequest { states: Vec::new(), topic }).await
+    }
+
+    fn collect_groups(
+        &self,
+        request: ListGroupsRequest,
+    ) -> BoxFuture<'_, Result<GroupListing, AdminError>> {
         Box::pin(async move {
-            let request = ListGroupsRequest { states: states.to_vec() };
             let lacks = |answer: &ListGroupsResponse| {
                 let mut errors = answer.missing.iter().map(|shard| &shard.error);
                 errors.find(|error| error.code.is_retriable()).cloned()

@@ -127,7 +127,7 @@ apis! {
     /// Members, assignment and lag of groups.
     DescribeGroups(DescribeGroupsRequest) = 34, "describe_groups", 4..=4;
     /// Lists groups.
-    ListGroups(ListGroupsRequest) = 35, "list_groups", 1..=1;
+    ListGroups(ListGroupsRequest) = 35, "list_groups", 1..=2;
     /// Deletes groups.
     DeleteGroups(DeleteGroupsRequest) = 36, "delete_groups", 0..=0;
     /// Deletes committed offsets.

@@ -56,6 +56,9 @@ message! {
     pub struct ListGroupsRequest {
         /// Only groups in one of these states; empty: all groups.
         pub states: Vec<GroupState>,
+        /// Only groups that have an offset or an assigned partition in this topic. No group is
+        /// listed without the right `describe` on the topic.
+        pub topic: Option<String> where version >= 2,
     }
 
     /// The groups, by name. The groups of the partitions in `missing` are left out; ask again if

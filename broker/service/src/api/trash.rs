@@ -148,7 +148,7 @@ async fn check_groups(
         return Ok(());
     }
     let timeout = context.timeout;
-    let listing = services.groups.list(&[], timeout).await;
+    let listing = services.groups.list(thalweg_groups::GroupFilter::default(), timeout).await;
     if let Some((_, error)) = listing.missing.into_iter().next() {
         return Err(error.into());
     }

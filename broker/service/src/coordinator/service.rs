@@ -12,7 +12,7 @@ use futures_util::future::Either;
 use thalweg_cluster::{Heartbeats, MetadataHandle, OFFSETS_TOPIC};
 use thalweg_config::BrokerConfig;
 use thalweg_groups::{
-    DescribedGroup, DescribedTransaction, GroupOptions, GroupState, ListedGroup, Name, Request,
+    DescribedGroup, DescribedTransaction, GroupFilter, GroupOptions, ListedGroup, Name, Request,
     ShardResponse, TransactionFilter, TransactionOptions, check_group, check_queue_name,
     check_transactional_id,
 };
@@ -210,12 +210,12 @@ impl Coordinator {
     /// The groups of all shards that are led here. Shards that fail are reported as missing.
     pub fn list(
         &self,
-        states: &[GroupState],
+        filter: GroupFilter,
         timeout: Duration,
     ) -> impl Future<Output = CoordinatorListing> + Send + use<> {
         let take =
             |answer| if let ShardResponse::Listed(groups) = answer { Some(groups) } else { None };
-        self.list_all(&Request::List(states.to_vec()), timeout, take, |it| &it.group)
+        self.list_all(&Request::List(filter), timeout, take, |it| &it.group)
     }
 
     /// The transactional ids of all shards that are led here. Shards that fail are reported as

@@ -2,8 +2,8 @@
 
 use thalweg_groups::{
     AssignedTopic, ClientInfo, Commit, CommitItem, CommittedOffset, DeleteOffsets, DescribedGroup,
-    DescribedMember, DescribedOffset, FetchOffsets, GroupKind, GroupState, Heartbeat, ListedGroup,
-    Subscription, Viewer,
+    DescribedMember, DescribedOffset, FetchOffsets, GroupFilter, GroupKind, GroupState, Heartbeat,
+    ListedGroup, Subscription, Viewer,
 };
 use thalweg_protocol::native::{self, ApiError, GroupPartitions};
 use thalweg_protocol::{
@@ -150,7 +150,8 @@ impl Translate for native::DescribeGroupsRequest {
 impl Translate for native::ListGroupsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let states = self.states.into_iter().map(wanted_state).collect();
-        context.read(groups::List(states), |(listed, missing)| {
+        let filter = GroupFilter { states, topic: self.topic };
+        context.read(groups::List(filter), |(listed, missing)| {
             let codes = missing.iter().map(|(_, failure)| failure.code).collect();
             let queues = listed
                 .iter()

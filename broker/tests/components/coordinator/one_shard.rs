@@ -385,7 +385,7 @@ impl OneShard {
     }
 
     pub fn list(&self) -> CoordinatorListing {
-        self.own.block_on(self.coordinator.list(&[], TIMEOUT))
+        self.own.block_on(self.coordinator.list(thalweg_groups::GroupFilter::default(), TIMEOUT))
     }
 
     /// Ends the leadership of the shard's log.

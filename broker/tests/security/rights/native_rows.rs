@@ -267,7 +267,7 @@ fn groups() -> Vec<RightsRow> {
         })
         .by_id(),
         native(&[(Describe, Group)], |it| n::DescribeGroupsRequest { groups: vec![it.group] }),
-        native(&[(Describe, Group)], |_| n::ListGroupsRequest { states: Vec::new() })
+        native(&[(Describe, Group)], |_| n::ListGroupsRequest { states: Vec::new(), topic: None })
             .or((Describe, Cluster))
             .refusal(Refusal::Omission),
         native(&[(Delete, Group)], |it| n::DeleteGroupsRequest { groups: vec![it.group] }),

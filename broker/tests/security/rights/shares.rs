@@ -56,7 +56,9 @@ impl Neighbours {
             .unwrap();
         // The limits count only the shards that are loaded.
         until_async("all shards are loaded", async || {
-            let listed = billing.native(&native::ListGroupsRequest { states: Vec::new() }).await;
+            let listed = billing
+                .native(&native::ListGroupsRequest { states: Vec::new(), topic: None })
+                .await;
             listed.is_ok_and(|listed| listed.missing.is_empty())
         })
         .await;

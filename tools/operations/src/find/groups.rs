@@ -61,7 +61,7 @@ impl GroupOffsets {
     }
 
     async fn add_all(&mut self, admin: &Admin, topic: &str) -> Result<(), AdminError> {
-        let listing = admin.list_groups(&[]).await?;
+        let listing = admin.list_groups_of_topic(topic).await?;
         self.error = listing.missing.first().map(|shard| shard.error.to_string());
         let names: Vec<String> = listing.groups.into_iter().map(|it| it.group).collect();
         for names in names.chunks(DESCRIBED_MAX) {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_groups::{
-    AssignedTopic, DescribedGroup, GroupKind, GroupState, ListedGroup, ShardResponse,
+    AssignedTopic, DescribedGroup, GroupFilter, GroupKind, ListedGroup, ShardResponse,
 };
 use thalweg_protocol::PartitionIndex;
 
@@ -15,9 +15,8 @@ use crate::api::{
     Authorized, Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, View, Wait,
 };
 
-/// Lists the groups in one of these states; an empty list means all states.
-#[derive(Debug)]
-pub struct List(pub Vec<GroupState>);
+#[derive(Debug, Default)]
+pub struct List(pub GroupFilter);
 
 #[derive(Debug)]
 pub struct Describe(pub Vec<String>);
@@ -33,7 +32,12 @@ impl Call for List {
     fn rule(&mut self, guard: &Guard<'_>) -> Authorized<Self::Response> {
         let view = guard.view();
         let sees_cluster = view.allows(Operation::Describe, Resource::Cluster);
+        // A description does not show that a group reads a hidden topic, so a list must not either.
+        let hides_topic = self.0.topic.as_ref().is_some_and(|topic| !view.shows(topic));
         Ok(Permit::whole().amended(move |(groups, _): &mut Self::Response| {
+            if hides_topic {
+                groups.clear();
+            }
             groups.retain(|listed| {
                 let group = Resource::Group(&listed.group);
                 view.allows(Operation::Describe, group)
@@ -43,7 +47,7 @@ impl Call for List {
     }
 
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
-        let listing = services.groups.list(&self.0, context.timeout);
+        let listing = services.groups.list(self.0, context.timeout);
         Started::pending(async move {
             let listing = listing.await;
             let missing = listing.missing.into_iter().map(|(shard, error)| (shard, error.into()));

@@ -207,7 +207,7 @@ impl Translate for ListGroupsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let states = self.states_filter;
         let types = self.types_filter;
-        context.begin(groups::List(Vec::new()), move |result| {
+        context.begin(groups::List::default(), move |result| {
             let (groups, missing) = match result {
                 Ok((groups, missing)) => {
                     (groups, missing.into_iter().map(|(_, failure)| failure).collect())

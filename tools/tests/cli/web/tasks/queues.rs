@@ -281,7 +281,7 @@ fn queue_is_a_consumer_group_on_the_wire() {
     worker.publish("events", &["a1", "b1"]);
     worker.join();
     let mut raw = BlockingConnection::greeted(&broker.address).unwrap();
-    let listed = call(&mut raw, &ListGroupsRequest { states: Vec::new() }).groups;
+    let listed = call(&mut raw, &ListGroupsRequest { states: Vec::new(), topic: None }).groups;
     let listed: Vec<_> = listed.iter().map(|it| (it.group.as_str(), it.kind, it.members)).collect();
     assert_eq!(listed, [("mail", GroupKind::Consumer, 1)]);
     let request = DescribeGroupsRequest { groups: vec!["mail".to_owned()] };
