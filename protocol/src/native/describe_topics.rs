@@ -114,7 +114,8 @@ message! {
         pub value: String,
         /// Where the value comes from.
         pub source: ConfigSource,
-        /// A sentence about the setting; empty in very large answers.
+        /// A sentence about the setting; empty in an answer with more than 100 topics, and in
+        /// other very large answers.
         pub doc: String,
     }
 }

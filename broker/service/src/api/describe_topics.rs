@@ -41,6 +41,10 @@ pub struct PartitionDescription {
 /// The size of a setting in a response, without its name, value and documentation.
 const SETTING_BYTES: usize = 8;
 
+/// The most topics in a response that documents their settings. The documentation is the same for
+/// each topic, and would be most of a longer response.
+const DOCUMENTED_MAX: usize = 100;
+
 impl Call for Request {
     type Response = Response;
 
@@ -67,8 +71,7 @@ fn answer(services: &Services, view: &View, request: &Request) -> Result<Respons
     let doc_bytes: usize = typical.iter().map(|it| it.doc.len()).sum();
     let check = |bytes| check_size(services, topics.iter().map(|topic| size(topic, bytes)));
     check(setting_bytes)?;
-    // The documentation is the same for each topic, and would be most of a response with thousands.
-    let has_docs = check(setting_bytes + doc_bytes).is_ok();
+    let has_docs = topics.len() <= DOCUMENTED_MAX && check(setting_bytes + doc_bytes).is_ok();
     let shown = |setting: DescribedSetting| DescribedSetting {
         doc: if has_docs { setting.doc } else { "" },
         ..setting

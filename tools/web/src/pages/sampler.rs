@@ -6,9 +6,10 @@
 //! or until the end of its last session. Without logins, the only sampler always runs.
 //!
 //! A *sampling round* polls the brokers, and publishes a `Snapshot`. A sampler runs a round every 2
-//! seconds while a page is open. Otherwise it pauses 3 seconds for each broker, but at least 10,
-//! plus 20 ms for each partition and 20 times the duration of the last round. It then also leaves
-//! out the groups without members, if there are many.
+//! seconds while a page is open, and up to every 8 with thousands of partitions. Otherwise it
+//! pauses 3 seconds for each broker, but at least 10, plus 20 ms for each partition and 20 times
+//! the duration of the last round. It then also leaves out the groups without members, if there are
+//! many.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -30,7 +31,9 @@ use crate::web::Web;
 
 /// The pause between rounds while somebody has a page open, which is assumed for
 /// `WATCHED_AFTER_VISIT` after each request.
-const PAUSE: Duration = Duration::from_secs(2);
+const PAUSE_MIN: Duration = Duration::from_secs(2);
+const PAUSE_MAX: Duration = Duration::from_secs(8);
+const PAUSE_PER_PARTITION: Duration = Duration::from_millis(1);
 const WATCHED_AFTER_VISIT: Duration = Duration::from_secs(30);
 
 /// The pause at other times. It grows with the cost of a round, which keeps an idle broker idle.
@@ -189,7 +192,8 @@ impl Worker {
         let mut took = Duration::ZERO;
         while self.is_wanted() {
             let is_watched = self.sampler.was_visited_within(WATCHED_AFTER_VISIT);
-            let pause = if is_watched { PAUSE } else { idle_pause(&self.monitor.figures, took) };
+            let figures = &self.monitor.figures;
+            let pause = if is_watched { watched_pause(figures) } else { idle_pause(figures, took) };
             let _ = timeout(pause, self.sampler.wake.notified()).await;
             let began = clock::now();
             self.round().await?;
@@ -267,12 +271,20 @@ impl Worker {
     }
 }
 
-fn idle_pause(figures: &Figures, last_round: Duration) -> Duration {
+/// The partitions of all topics, and those that each group reads.
+fn sampled_partitions(figures: &Figures) -> u32 {
     let of_topics = figures.topics.iter().map(|it| it.partitions.len());
     let of_groups = figures.groups.iter().map(|it| it.partitions.len());
-    let partitions = u32::try_from(of_topics.chain(of_groups).sum::<usize>()).unwrap_or(u32::MAX);
+    u32::try_from(of_topics.chain(of_groups).sum::<usize>()).unwrap_or(u32::MAX)
+}
+
+fn watched_pause(figures: &Figures) -> Duration {
+    (PAUSE_PER_PARTITION * sampled_partitions(figures)).clamp(PAUSE_MIN, PAUSE_MAX)
+}
+
+fn idle_pause(figures: &Figures, last_round: Duration) -> Duration {
     let brokers = u32::try_from(figures.brokers.len()).unwrap_or(u32::MAX);
     IDLE_PAUSE_MIN.max(IDLE_PAUSE_PER_BROKER * brokers)
-        + IDLE_PAUSE_PER_PARTITION * partitions
+        + IDLE_PAUSE_PER_PARTITION * sampled_partitions(figures)
         + last_round * IDLE_PAUSE_FACTOR
 }
