@@ -5,6 +5,7 @@ mod backup;
 mod clients;
 mod cluster;
 mod copied_offsets;
+mod creation;
 mod disk_moves;
 mod disks;
 mod group_details;
@@ -30,14 +31,15 @@ mod topic_limits;
 mod transactions;
 mod trash;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{
-    AlterTopicsRequest, ApiError, CompactTopic, CompactTopicsRequest, CreateTopicsRequest,
-    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic, DescribeClusterRequest,
-    DescribeClusterResponse, DescribeTopicsRequest, DescribedTopic, EpochEnd, LeaderEpochPartition,
-    LeaderEpochRequest, LeaderEpochTopic, MetadataRequest, OffsetQuery, TopicMetadata, TopicResult,
+    AlterTopicsRequest, ApiError, CompactTopic, CompactTopicsRequest, DeleteRecordsPartition,
+    DeleteRecordsRequest, DeleteRecordsTopic, DescribeClusterRequest, DescribeClusterResponse,
+    DescribeTopicsRequest, DescribedTopic, EpochEnd, LeaderEpochPartition, LeaderEpochRequest,
+    LeaderEpochTopic, MetadataRequest, OffsetQuery, TopicMetadata, TopicResult,
 };
 use thalweg_protocol::{
     ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName,
@@ -127,78 +129,6 @@ impl Admin {
         self.among.as_deref().map_or(TargetBroker::Any, TargetBroker::Among)
     }
 
-    /// Creates a topic.
-    pub async fn create_topic(&self, topic: NewTopic) -> Result<CreatedTopic, AdminError> {
-        self.create(topic, false).await
-    }
-
-    /// Creates a topic unless it exists; an existing topic is not changed. Returns whether it was
-    /// created.
-    pub async fn create_topic_if_missing(&self, topic: NewTopic) -> Result<bool, AdminError> {
-        match self.create(topic, false).await {
-            Ok(_) => Ok(true),
-            Err(error) if error.code() == Some(ErrorCode::TopicExists) => Ok(false),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Returns the result that [`Self::create_topic`] would have, without creating the topic.
-    pub async fn validate_topic(&self, topic: NewTopic) -> Result<CreatedTopic, AdminError> {
-        self.create(topic, true).await
-    }
-
-    fn create(
-        &self,
-        topic: NewTopic,
-        validate_only: bool,
-    ) -> BoxFuture<'_, Result<CreatedTopic, AdminError>> {
-        Box::pin(async move {
-            let operation = format!("create topic {}", topic.wire.name);
-            let request = CreateTopicsRequest { topics: vec![topic.wire], validate_only };
-            let created = self
-                .router
-                .ask_cluster(
-                    &operation,
-                    TargetBroker::Controller,
-                    &request,
-                    |answer, maybe_done| {
-                        let created = only(answer.topics)?;
-                        final_if_full(match created.error {
-                            // An earlier attempt created it, but the response was lost.
-                            Some(error) if maybe_done && error.code == ErrorCode::TopicExists => {
-                                Ok(None)
-                            }
-                            Some(error) => Err(error),
-                            None => Ok(Some(CreatedTopic {
-                                name: created.name,
-                                id: created.id,
-                                partitions: created.partitions,
-                                replication_factor: created.replication_factor,
-                            })),
-                        })
-                    },
-                )
-                .await?
-                .map_err(|error| AdminError::refused(&operation, error))?;
-            match (created, request.topics.first()) {
-                (Some(created), _) => Ok(created),
-                (None, Some(asked)) => self.describe_created(&asked.name).await,
-                (None, None) => unreachable!("the request was made with one topic"),
-            }
-        })
-    }
-
-    async fn describe_created(&self, name: &str) -> Result<CreatedTopic, AdminError> {
-        let topic = self.describe_topic(name).await?;
-        let replicas = topic.replication_factor();
-        Ok(CreatedTopic {
-            name: topic.name,
-            id: topic.id,
-            partitions: i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX),
-            replication_factor: i16::try_from(replicas).unwrap_or(i16::MAX),
-        })
-    }
-
     /// Changes a topic's options, partitions or replicas.
     pub async fn alter_topic(&self, change: AlterTopic) -> Result<(), AdminError> {
         self.alter(change, false).await
@@ -252,16 +182,63 @@ impl Admin {
                 })
                 .await
                 .map_err(|error| error.about_topic(name))?;
-            let image = self.router.image();
-            let cached =
-                TopicName::new(name).ok().and_then(|name| image.topics.get(&name).cloned());
-            if cached.is_some_and(|cached| {
-                cached.id != topic.id || cached.partitions.len() < topic.partitions.len()
-            }) {
+            let seen = self.router.image().version;
+            if self.routes_differently(&topic) {
                 // If the refresh fails, the periodic refresh follows.
-                let _ = self.router.refresh(image.version).await;
+                let _ = self.router.refresh(seen).await;
             }
             Ok(topic)
+        })
+    }
+
+    /// Whether this client's metadata has another topic of that name, or fewer partitions.
+    #[doc(hidden)]
+    pub fn routes_differently(&self, topic: &DescribedTopic) -> bool {
+        self.router.image().topics.get(topic.name.as_str()).is_some_and(|cached| {
+            cached.id != topic.id || cached.partitions.len() < topic.partitions.len()
+        })
+    }
+
+    /// An admin that sends questions only to the brokers at the bootstrap addresses.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn at_bootstrap(&self) -> Self {
+        self.among(self.router.options().bootstrap.iter().map(|it| it.as_str().into()).collect())
+    }
+
+    /// Describes these topics as [`Self::describe_topic`] does, in the given order, with one
+    /// request for many topics. Fails if any of them cannot be described.
+    pub async fn describe_named_topics(
+        &self,
+        names: &[String],
+    ) -> Result<Vec<DescribedTopic>, AdminError> {
+        self.ask_about_named_topics(names).await
+    }
+
+    fn ask_about_named_topics<'a>(
+        &'a self,
+        names: &'a [String],
+    ) -> BoxFuture<'a, Result<Vec<DescribedTopic>, AdminError>> {
+        Box::pin(async move {
+            let mut described = Vec::with_capacity(names.len());
+            for names in names.chunks(DESCRIBED_MAX) {
+                let request = DescribeTopicsRequest { names: Some(names.to_vec()) };
+                let mut topics = self
+                    .router
+                    .ask_cluster("describe topics", self.any(), &request, |it, _| Ok(it.topics))
+                    .await?;
+                self.ask_leaders(&request, &mut topics).await;
+                let topics = topics.into_iter().filter(|topic| topic.error.is_none());
+                let mut by_name: HashMap<_, _> = topics.map(|it| (it.name.clone(), it)).collect();
+                for name in names {
+                    // The request for one topic retries, and names the topic in its error.
+                    described.push(match by_name.remove(name) {
+                        Some(topic) => topic,
+                        None => self.describe_topic(name).await?,
+                    });
+                }
+            }
+            Ok(described)
         })
     }
 

@@ -187,7 +187,7 @@ impl CachedMetadata {
 
     /// Whether the image knows a later leader epoch for any partition of the topic.
     fn is_newer_than(&self, answer: &TopicMetadata) -> bool {
-        let known = self.topics.values().find(|known| known.id == answer.id);
+        let known = self.topics.get(answer.name.as_str()).filter(|known| known.id == answer.id);
         let known = known.into_iter().flat_map(|known| &known.partitions);
         known.zip(&answer.partitions).any(|(known, reported)| known.epoch > reported.leader_epoch)
     }

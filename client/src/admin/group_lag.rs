@@ -1,8 +1,9 @@
-//! The log ends that the leaders add to the description of groups: the lag in partitions that the
-//! coordinator does not lead, and the starts of open transactions.
+//! The ends of many logs, with one request to each leader. They complete the description of groups:
+//! the lag in partitions that the coordinator does not lead, and the starts of open transactions.
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, join_all};
@@ -10,7 +11,7 @@ use thalweg_protocol::native::{
     DescribedGroup, DescribedOffset, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
     OffsetQuery,
 };
-use thalweg_protocol::{Isolation, Offset, PartitionIndex, TopicId, TopicName};
+use thalweg_protocol::{Isolation, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
 
 use super::Admin;
 use super::cluster::ANSWER_MAX;
@@ -79,6 +80,39 @@ impl Admin {
                 Some(StableEnd { topic, partition, last_stable, records_end })
             };
             open.into_iter().filter_map(stable_end).collect()
+        })
+    }
+
+    /// The log start and the high watermark of each partition of these topics, with two requests to
+    /// each leader. Leaves out the partitions of a leader that does not respond at once.
+    #[doc(hidden)]
+    pub fn log_bounds<'a>(
+        &'a self,
+        topics: &'a [TopicName],
+    ) -> BoxFuture<'a, HashMap<TopicPartition, Range<Offset>>> {
+        Box::pin(async move {
+            for name in topics {
+                self.router.metadata().want(name);
+            }
+            // If the refresh fails, ask the leaders known so far.
+            let _ = self.router.refresh(self.router.image().version).await;
+            let image = self.router.image();
+            let mut partitions = BTreeSet::new();
+            for topic in topics.iter().filter_map(|name| image.topics.get(name)) {
+                let indexes = (0..).map(PartitionIndex::new).take(topic.partitions.len());
+                partitions.extend(indexes.map(|partition| NamedPartition {
+                    name: topic.name.clone(),
+                    topic: topic.id,
+                    partition,
+                }));
+            }
+            let all = Isolation::ReadUncommitted;
+            let starts = self.ends(&partitions, OffsetQuery::Earliest, all, false).await;
+            let ends = self.ends(&partitions, OffsetQuery::Latest, all, false).await;
+            let bounds = |(at @ (topic, partition), start)| {
+                Some((TopicPartition::new(topic, partition), start..*ends.get(&at)?))
+            };
+            starts.into_iter().filter_map(bounds).collect()
         })
     }
 

@@ -240,16 +240,16 @@ impl<'a> RangeLookup<'a> {
         partitions: &[PartitionIndex],
         origin: StartAt,
     ) -> Result<Vec<PartitionRange>, AdminError> {
-        let list =
-            |query, isolation| self.router.list_offsets(self.topic, partitions, query, isolation);
         let all = Isolation::ReadUncommitted;
-        let (starts, ends) =
-            try_join(list(OffsetQuery::Earliest, all), list(OffsetQuery::Latest, all)).await?;
+        let bounds = [OffsetQuery::Earliest, OffsetQuery::Latest];
+        let logs = self.router.list_each(self.topic, partitions, &bounds, all).await?;
+        let (starts, ends): (Vec<_>, Vec<_>) = logs.iter().map(|log| (log[0], log[1])).unzip();
         // After the high watermarks, or new records would seem to be held back.
         let readable = if self.isolation == all {
             ends.clone()
         } else {
-            list(OffsetQuery::Latest, self.isolation).await?
+            let latest = OffsetQuery::Latest;
+            self.router.list_offsets(self.topic, partitions, latest, self.isolation).await?
         };
         let ranges = starts.iter().zip(ends).zip(readable).map(|((start, end), readable)| {
             let log = start.offset..end.offset.max(readable.offset).max(start.offset);

@@ -1,6 +1,7 @@
 //! Looks up offsets at the leaders of partitions.
 
 use std::collections::BTreeMap;
+use std::iter::once;
 
 use futures_util::future::{BoxFuture, try_join_all};
 use thalweg_protocol::native::{
@@ -16,8 +17,8 @@ use crate::clock::{Instant, now};
 use crate::error::AdminError;
 use crate::metadata::CachedTopic;
 
-/// The most partitions in one request. It is below the lowest `limits.request_elements_max`.
-const PARTITIONS_MAX: usize = 512;
+/// The most lookups in one request. It is below the lowest `limits.request_elements_max`.
+const LOOKUPS_MAX: usize = 512;
 
 /// The most searches by time in one request. The broker runs them one after the other, and each
 /// search may wait for the disk.
@@ -36,6 +37,9 @@ pub struct ListedOffset {
     pub leader_epoch: LeaderEpoch,
 }
 
+/// The results of each partition, in the order of the queries.
+type ByPartition = BTreeMap<PartitionIndex, Vec<ListedOffset>>;
+
 impl Router {
     /// Finds an offset in one partition.
     pub(crate) fn list_offset<'a>(
@@ -46,7 +50,9 @@ impl Router {
         isolation: Isolation,
     ) -> BoxFuture<'a, Result<ListedOffset, AdminError>> {
         Box::pin(async move {
-            Ok(self.ask_for_offsets(topic, partition, &[], query, isolation, now()).await?.0)
+            let listed =
+                self.ask_for_offsets(topic, partition, &[], &[query], isolation, now()).await?;
+            Ok(listed[&partition][0])
         })
     }
 
@@ -60,12 +66,26 @@ impl Router {
         isolation: Isolation,
     ) -> BoxFuture<'a, Result<Vec<ListedOffset>, AdminError>> {
         Box::pin(async move {
+            Ok(self.list_each(topic, partitions, &[query], isolation).await?.concat())
+        })
+    }
+
+    /// Like [`Self::list_offsets`], with several queries in the same requests. Each partition has a
+    /// result for each query, in their order.
+    pub(crate) fn list_each<'a>(
+        &'a self,
+        topic: &'a TopicName,
+        partitions: &'a [PartitionIndex],
+        queries: &'a [OffsetQuery],
+        isolation: Isolation,
+    ) -> BoxFuture<'a, Result<Vec<Vec<ListedOffset>>, AdminError>> {
+        Box::pin(async move {
             let started_at = now();
-            let partitions_max = match query {
-                OffsetQuery::Earliest | OffsetQuery::Latest => PARTITIONS_MAX,
-                OffsetQuery::MaxTimestamp | OffsetQuery::AtOrAfter(_) => SEARCHES_MAX,
-            };
-            let mut found: BTreeMap<PartitionIndex, ListedOffset> = BTreeMap::new();
+            let is_end = |query| matches!(query, OffsetQuery::Earliest | OffsetQuery::Latest);
+            let lookups_max =
+                if queries.iter().copied().all(is_end) { LOOKUPS_MAX } else { SEARCHES_MAX };
+            let partitions_max = lookups_max.div_ceil(queries.len());
+            let mut found = ByPartition::new();
             let mut pending = partitions.to_vec();
             pending.sort_unstable();
             pending.dedup();
@@ -81,16 +101,13 @@ impl Router {
                     .flat_map(|led| led.chunks(partitions_max))
                     .filter_map(<[PartitionIndex]>::split_first)
                     .map(|(first, others)| {
-                        self.ask_for_offsets(topic, *first, others, query, isolation, started_at)
+                        self.ask_for_offsets(topic, *first, others, queries, isolation, started_at)
                     })
                     .collect();
-                for (first, others) in try_join_all(asked).await? {
-                    found.insert(first.partition, first);
-                    found.extend(others.into_iter().map(|listed| (listed.partition, listed)));
-                }
+                found.extend(try_join_all(asked).await?.into_iter().flatten());
                 pending.retain(|partition| !found.contains_key(partition));
             }
-            Ok(partitions.iter().filter_map(|partition| found.get(partition).copied()).collect())
+            Ok(partitions.iter().filter_map(|partition| found.get(partition).cloned()).collect())
         })
     }
 
@@ -101,27 +118,45 @@ impl Router {
         topic: &TopicName,
         first: PartitionIndex,
         others: &[PartitionIndex],
-        query: OffsetQuery,
+        queries: &[OffsetQuery],
         isolation: Isolation,
         started_at: Instant,
-    ) -> Result<(ListedOffset, Vec<ListedOffset>), AdminError> {
+    ) -> Result<ByPartition, AdminError> {
+        let query = queries[0];
         let operation = format!("find offset {query:?} in partition {first} of topic {topic}");
         let make = |topic: &CachedTopic, leader_epoch| {
             let leader = topic.leadership(first).map(|it| it.leader);
-            let mut partitions =
-                vec![ListOffsetsPartition { partition: first, leader_epoch, query }];
-            partitions.extend(others.iter().filter_map(|&partition| {
+            let others = others.iter().filter_map(|&partition| {
                 let led = topic.leadership(partition).filter(|it| Some(it.leader) == leader)?;
-                Some(ListOffsetsPartition { partition, leader_epoch: led.epoch, query })
-            }));
+                Some((partition, led.epoch))
+            });
+            let lookups = |(partition, leader_epoch)| {
+                queries.iter().map(move |&query| ListOffsetsPartition {
+                    partition,
+                    leader_epoch,
+                    query,
+                })
+            };
+            let partitions = once((first, leader_epoch)).chain(others).flat_map(lookups).collect();
             let topics = vec![ListOffsetsTopic { topic: topic.id, partitions }];
             ListOffsetsRequest { topics, isolation, for_lag: false }
         };
         let judge = |answer: ListOffsetsResponse| -> Result<_, ApiError> {
-            let results = answer.topics.into_iter().flat_map(|it| it.partitions);
-            let (required, rest): (Vec<_>, Vec<_>) = results.partition(|it| it.partition == first);
-            let rest: Vec<_> = rest.into_iter().filter_map(|it| listed_offset(it).ok()).collect();
-            Ok((listed_offset(only(required)?)?, rest))
+            let mut found = ByPartition::new();
+            for result in answer.topics.into_iter().flat_map(|it| it.partitions) {
+                let partition = result.partition;
+                match listed_offset(result) {
+                    Ok(listed) => found.entry(partition).or_default().push(listed),
+                    Err(error) if partition == first => return Err(error),
+                    Err(_) => {}
+                }
+            }
+            found.retain(|_, listed| listed.len() == queries.len());
+            if !found.contains_key(&first) {
+                let message = format!("the response lacks a result for partition {first}");
+                return Err(ApiError::new(ErrorCode::Internal, message));
+            }
+            Ok(found)
         };
         let attempts = self.attempts(&operation).since(started_at);
         self.ask_leader_with(Route::QUICK, attempts, topic, first, make, judge).await
