@@ -42,6 +42,8 @@ pub struct Acls {
     by_user: SharedMap<String, ByPattern>,
     /// The entry of `*` in `by_user`, which every decision needs.
     everybody: ByPattern,
+    /// The number of each user's ACLs that name a host. No number is 0.
+    with_host: SharedMap<String, usize>,
     count: usize,
 }
 
@@ -181,6 +183,12 @@ impl Acls {
             })
     }
 
+    /// Whether any ACL that applies to `user` names a host.
+    pub fn depend_on_host(&self, user: AclSubject<'_>) -> bool {
+        let mut names = user.names().chain(user.names_for_denials()).chain([WILDCARD.into()]);
+        names.any(|name| self.with_host.get(&*name).is_some())
+    }
+
     /// The ACLs that the filter matches. Visits only those of the user, pattern and host that the
     /// filter names.
     pub fn matching<'a>(&'a self, filter: &'a AclFilter) -> impl Iterator<Item = &'a Acl> {
@@ -237,7 +245,8 @@ impl Acls {
 
     /// Adds or removes an ACL.
     pub(crate) fn set(&mut self, acl: &Acl, is_present: bool) {
-        let Self { by_user, everybody, count } = self;
+        let Self { by_user, everybody, with_host, count } = self;
+        let count_before = *count;
         let change = |list: Option<Vec<Acl>>| {
             let mut list = list.unwrap_or_default();
             match list.binary_search(acl) {
@@ -265,6 +274,12 @@ impl Acls {
                 *everybody = patterns.clone();
             }
         });
+        if acl.host != WILDCARD && *count != count_before {
+            with_host.update(acl.user.clone(), |before| {
+                let before = before.unwrap_or(0);
+                Some(if is_present { before + 1 } else { before - 1 }).filter(|after| *after > 0)
+            });
+        }
     }
 
     /// The user's own ACLs, those of its groups, and those for everybody.

@@ -127,6 +127,12 @@ fn index_agrees_with_a_naive_model() {
             model.extend(is_present.then(|| acl.clone()));
             acls.set(&acl, is_present);
             assert_eq!(acls.len(), model.len(), "seed {seed}");
+            let names_host = |it: &Acl| it.host != "*" && ["ann", "*"].contains(&&*it.user);
+            assert_eq!(
+                acls.depend_on_host("ann".into()),
+                model.iter().any(names_host),
+                "seed {seed}"
+            );
 
             let filter = random_filter(&mut rng, &acl);
             let mut found: Vec<_> = acls.matching(&filter).collect();
