@@ -144,17 +144,23 @@ impl fmt::Display for PartitionToCopy<'_> {
 }
 
 impl Run<'_> {
-    /// Returns the partition's entry for the manifest, once its files are synced.
+    /// Returns the partition's entry for the manifest, once its files are synced. `bounds` are the
+    /// log start and the high watermark, if they were just requested.
     pub(super) fn copy(
         &self,
         source: &PartitionToCopy<'_>,
+        mut bounds: Option<Range<i64>>,
         scan: &mut MarkerScan,
     ) -> Result<BackedUpPartition, Failure> {
         let mut is_compacted = source.topic.config().cleanup_policy.compacts();
         for _ in 0..ATTEMPTS_MAX {
-            let log_start = self.find(source, OffsetQuery::Earliest)?;
+            // The local start is requested only now, and an earlier end might lie below it.
+            let known = bounds.take().filter(|_| !source.is_without_remote);
+            let (log_start, end) = known.map(|log| (log.start, log.end)).unzip();
+            let log_start =
+                log_start.map_or_else(|| self.find(source, OffsetQuery::Earliest), Ok)?;
             let start = self.first_to_copy(source, log_start)?;
-            let end = self.find(source, OffsetQuery::Latest)?;
+            let end = end.map_or_else(|| self.find(source, OffsetQuery::Latest), Ok)?;
             let leader_epoch = source.described.leader_epoch.get();
             let mut reuse = ReuseFacts::default();
             let log = LogFacts {
@@ -199,7 +205,7 @@ impl Run<'_> {
         scan: &mut MarkerScan,
     ) -> Result<BackedUpPartition, Failure> {
         let end = end.map_or_else(|| self.find(source, OffsetQuery::Latest), Ok)?;
-        self.extend(source, copy, end, started, scan)?.or_else(|_| self.copy(source, scan))
+        self.extend(source, copy, end, started, scan)?.or_else(|_| self.copy(source, None, scan))
     }
 
     /// Ends the run if the verdict refuses, and otherwise prints its warnings.

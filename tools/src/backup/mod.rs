@@ -11,6 +11,7 @@
 //! are open at the end of a copy, and those beyond the backup's `cut`.
 
 mod batches;
+mod bounds;
 mod bucket;
 mod buffers;
 mod command;

@@ -18,6 +18,7 @@ use thalweg_protocol::TopicPartition;
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_safeguards::MutexExt;
 
+use super::bounds::LogBounds;
 use super::commits::{Coordinators, ShardCommits, ShardOffsets};
 use super::copy::{PartitionToCopy, Run};
 use super::cut::{Cut, MarkerScan};
@@ -161,9 +162,10 @@ impl Passes<'_> {
         let copy = |inventory: &Inventory, of_schemas: bool| {
             let mut sources = inventory.sources(self.former, self.is_without_remote);
             sources.retain(|source| (source.topic.name.as_str() == SCHEMAS_TOPIC) == of_schemas);
+            let bounds = self.bounds_of_new(&sources, earlier);
             self.run.progress.each(&sources, |source| {
                 self.unless_deleted(source, &deleted, || {
-                    let (copy, scan) = self.copy_partition(source, earlier, readings)?;
+                    let (copy, scan) = self.copy_partition(source, earlier, readings, &bounds)?;
                     if let Some(log) = inventory.queue_logs.get(&source.topic_partition()) {
                         log.check(self.run, source, &copy)?;
                     }
@@ -192,11 +194,21 @@ impl Passes<'_> {
         Ok(copies)
     }
 
+    /// The bounds of the logs that no earlier pass has copied.
+    fn bounds_of_new(&self, sources: &[PartitionToCopy<'_>], earlier: &Copies) -> LogBounds {
+        let new =
+            sources.iter().filter(|it| !earlier.partitions.contains_key(&it.topic_partition()));
+        let mut names: Vec<_> = new.map(|source| source.topic.name.clone()).collect();
+        names.dedup();
+        self.run.runtime.block_on(LogBounds::fetch(&self.run.admin, &names))
+    }
+
     fn copy_partition(
         &self,
         source: &PartitionToCopy<'_>,
         earlier: &Copies,
         readings: Option<&Readings>,
+        bounds: &LogBounds,
     ) -> Result<(BackedUpPartition, MarkerScan), Failure> {
         let topic_partition = source.topic_partition();
         // The markers of the first pass precede the windows, and those of a new partition follow.
@@ -208,7 +220,7 @@ impl Passes<'_> {
             let end = readings.and_then(|readings| readings.ends.get(&topic_partition)).copied();
             self.run.continue_copy(source, copy.clone(), end, self.started, &mut scan)?
         } else {
-            self.run.copy(source, &mut scan)?
+            self.run.copy(source, bounds.of(topic_partition), &mut scan)?
         };
         Ok((copy, scan))
     }
