@@ -143,6 +143,7 @@ async fn with_connection(
         is_encrypted: false,
         logins: None,
         waits: None,
+        metadata: None,
     });
     request
 }

@@ -1,8 +1,8 @@
 //! Joins a broker with the HTTP API and the console. Neither package knows the other.
 //!
 //! The web package reaches the cluster as an ordinary client. This file builds the options of these
-//! clients, and implements the package's traits `Logins` (checking credentials) and `Waits`
-//! (counting long waits apart from other requests) with the broker's `HttpCaller`.
+//! clients, and implements the package's traits `Logins` (checking credentials), `Waits` (counting
+//! long waits apart from other requests) and `LocalMetadata` with the broker's `HttpCaller`.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -17,14 +17,14 @@ use futures_util::future::BoxFuture;
 use thalweg_auth::{HttpCredentials, Resource, Rights};
 use thalweg_broker::{HttpApi, HttpCaller, HttpLogin, HttpPort, HttpRefusal};
 use thalweg_client::{Client, ClientBuilder, PasswordMechanism};
-use thalweg_cluster::Image;
+use thalweg_cluster::{Image, MetadataIndex};
 use thalweg_config::{AccessMode, Address, BrokerConfig, HttpApiMode, TlsMode};
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::access::{HTTP_CLIENT_ID, Operation, ResourceKind, ScramHash};
 use thalweg_registry_client::Decoder;
 use thalweg_web::{
-    Access, AclResource, CallerRights, CheckedLogin, HttpConnection, HttpError, Logins, Options,
-    PathPrefix, RequestCredentials, Waits,
+    Access, AclResource, CallerRights, CheckedLogin, HttpConnection, HttpError, LocalMetadata,
+    Logins, Options, PathPrefix, RequestCredentials, Waits,
 };
 
 use super::{commands, provider};
@@ -106,10 +106,16 @@ fn with_connection(mut request: Request, clients: &Arc<Clients>) -> Request {
         let address = caller.address();
         let is_encrypted = caller.is_encrypted();
         let waits: Arc<dyn Waits> = Arc::new(BrokerWaits(caller.clone()));
+        let metadata: Arc<dyn LocalMetadata> = Arc::new(BrokerMetadata(caller.clone()));
         let logins: Arc<dyn Logins> =
             Arc::new(BrokerLogins { caller, clients: Arc::clone(clients) });
-        let connection =
-            HttpConnection { address, is_encrypted, logins: Some(logins), waits: Some(waits) };
+        let connection = HttpConnection {
+            address,
+            is_encrypted,
+            logins: Some(logins),
+            waits: Some(waits),
+            metadata: Some(metadata),
+        };
         request.extensions_mut().insert(connection);
     }
     request
@@ -120,6 +126,14 @@ struct BrokerWaits(HttpCaller);
 impl Waits for BrokerWaits {
     fn begin(&self) -> Result<(), String> {
         self.0.begin_wait()
+    }
+}
+
+struct BrokerMetadata(HttpCaller);
+
+impl LocalMetadata for BrokerMetadata {
+    fn version(&self) -> Option<u64> {
+        self.0.metadata_changed().map(MetadataIndex::get)
     }
 }
 

@@ -14,7 +14,7 @@ use thalweg_operations::topics::{self, moved_keys_note};
 use thalweg_operations::{Fingerprint, Preview, values};
 
 use super::access_difference::{QuotaChange, ShownQuotaChange};
-use super::difference::{Difference, TopicAlteration};
+use super::difference::Difference;
 use super::plan::CheckedChanges;
 use super::rule_difference::RuleChange;
 use super::unlisted::{KeptEntry, UnlistedArgs};
@@ -260,15 +260,7 @@ async fn execute(
             console.line(&format!("set {}", values::count(plan.rules.changes.len(), "rule")))?;
         }
     }
-    for difference in plan.changed_topics() {
-        let done = match difference.change() {
-            TopicAlteration::Create(topic) => admin.create_topic(topic).await.map(|_| "created"),
-            TopicAlteration::Alter(topic) => admin.alter_topic(topic).await.map(|()| "altered"),
-        }?;
-        if !console.is_json() {
-            console.line(&format!("{done} topic {}", difference.topic))?;
-        }
-    }
+    change_topics(admin, plan, console).await?;
     for difference in plan.changed_queues() {
         let done = difference.execute(admin).await?;
         for warning in &done.warnings {
@@ -293,6 +285,30 @@ async fn execute(
             if let count @ 1.. = plan.access.acls.revoked.len() {
                 console.line(&format!("revoked {}", values::count(count, "ACL")))?;
             }
+        }
+    }
+    Ok(())
+}
+
+async fn change_topics(
+    admin: &Admin,
+    plan: &CheckedChanges,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let (names, topics) = plan.new_topics();
+    let results = admin.create_topics(topics).await;
+    for (name, result) in names.into_iter().zip(&results) {
+        if result.is_ok() && !console.is_json() {
+            console.line(&format!("created topic {name}"))?;
+        }
+    }
+    if let Some(error) = results.into_iter().find_map(Result::err) {
+        return Err(error.into());
+    }
+    for (name, change) in plan.altered_topics() {
+        admin.alter_topic(change).await?;
+        if !console.is_json() {
+            console.line(&format!("altered topic {name}"))?;
         }
     }
     Ok(())

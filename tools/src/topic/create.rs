@@ -40,16 +40,27 @@ pub(crate) struct CreateArgs {
 impl CreateArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
+        let mut seen = BTreeSet::new();
+        let names: Vec<_> = self.names.iter().filter(|name| seen.insert(*name)).cloned().collect();
         // Check several topics first: if one cannot be created, none is.
-        if self.names.len() > 1 && !self.validate {
-            for name in &self.names {
-                topics::create(&admin, &TopicRequest { validate: true, ..self.request(name) })
-                    .await?;
+        if names.len() > 1 && !self.validate {
+            let check = TopicRequest { validate: true, ..self.request() };
+            for checked in topics::create_all(&admin, &check, &names).await? {
+                checked?;
             }
         }
+        let creations = topics::create_all(&admin, &self.request(), &names).await?;
         let mut told = BTreeSet::new();
-        for name in &self.names {
-            let Warned { result, warnings } = topics::create(&admin, &self.request(name)).await?;
+        let mut first_failure = None;
+        for (name, creation) in names.iter().zip(creations) {
+            // The topics after a failure may be created, so they are still shown.
+            let Warned { result, warnings } = match creation {
+                Ok(creation) => creation,
+                Err(failure) => {
+                    first_failure.get_or_insert(failure);
+                    continue;
+                }
+            };
             for warning in warnings.into_iter().filter(|it| told.insert(it.clone())) {
                 console.note(&warning);
             }
@@ -61,12 +72,13 @@ impl CreateArgs {
                 console.line(&created(name, &result))?;
             }
         }
-        Ok(())
+        first_failure.map_or(Ok(()), Err)
     }
 
-    fn request(&self, name: &str) -> TopicRequest {
+    /// The request for each of the names.
+    fn request(&self) -> TopicRequest {
         TopicRequest {
-            topic: name.to_owned(),
+            topic: String::new(),
             partitions: self.partitions,
             replication_factor: self.replication_factor,
             configs: self.configs.clone(),

@@ -1,8 +1,8 @@
 //! The plan of `topic apply`: the differences between a file and the cluster, and their display.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use thalweg_client::{Admin, ErrorCode, TopicListing};
+use thalweg_client::{Admin, AdminError, AlterTopic, ErrorCode, NewTopic, TopicListing};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
@@ -55,9 +55,7 @@ impl CheckedChanges {
         let mut refusals = plan.rules.refusals(&changed);
         refusals.extend(too_many_partitions(&wanted.rules, &changed, &letter_topics, &known));
         refuse_all(refusals)?;
-        for difference in changed {
-            plan.validate(admin, difference).await?;
-        }
+        plan.validate_topics(admin).await?;
         if plan.access.is_change() {
             admin.validate_access(plan.access.changes()).await?;
         }
@@ -87,20 +85,45 @@ impl CheckedChanges {
         Ok(names)
     }
 
-    async fn validate(&self, admin: &Admin, difference: &Difference) -> Result<(), Failure> {
-        let validated = match difference.change() {
-            TopicAlteration::Create(topic) => admin.validate_topic(topic).await.map(drop),
-            TopicAlteration::Alter(topic) => admin.validate_alter(topic).await,
-        };
-        match validated {
+    async fn validate_topics(&self, admin: &Admin) -> Result<(), Failure> {
+        let judge = |topic: &str, validated: Result<(), AdminError>| match validated {
             Err(error)
                 if error.code() == Some(ErrorCode::PolicyViolation)
-                    && self.rules.replaces_rule_of(&difference.topic) =>
+                    && self.rules.replaces_rule_of(topic) =>
             {
                 Ok(())
             }
-            validated => Ok(validated?),
+            validated => validated,
+        };
+        let (names, topics) = self.new_topics();
+        for (name, validated) in names.into_iter().zip(admin.validate_topics(topics).await) {
+            judge(name, validated.map(drop))?;
         }
+        for (name, change) in self.altered_topics() {
+            judge(name, admin.validate_alter(change).await)?;
+        }
+        Ok(())
+    }
+
+    /// The names of the topics to create, and their requests.
+    pub(super) fn new_topics(&self) -> (Vec<&str>, Vec<NewTopic>) {
+        let changed = self.changed_topics().into_iter();
+        changed
+            .filter_map(|difference| match difference.change() {
+                TopicAlteration::Create(topic) => Some((difference.topic.as_str(), topic)),
+                TopicAlteration::Alter(_) => None,
+            })
+            .unzip()
+    }
+
+    pub(super) fn altered_topics(&self) -> Vec<(&str, AlterTopic)> {
+        let changed = self.changed_topics().into_iter();
+        changed
+            .filter_map(|difference| match difference.change() {
+                TopicAlteration::Create(_) => None,
+                TopicAlteration::Alter(change) => Some((difference.topic.as_str(), change)),
+            })
+            .collect()
     }
 
     pub(super) fn changed_topics(&self) -> Vec<&Difference> {
@@ -293,13 +316,12 @@ async fn compare_topics(
 ) -> Result<Vec<Difference>, Failure> {
     let mut differences = Vec::new();
     let mut refusals = Vec::new();
+    let known: BTreeSet<_> = known.iter().map(|topic| &topic.name).collect();
+    let names = wanted.iter().map(|topic| &topic.name).filter(|name| known.contains(name));
+    let described = admin.describe_named_topics(&names.cloned().collect::<Vec<_>>()).await?;
+    let described: BTreeMap<_, _> = described.iter().map(|topic| (&topic.name, topic)).collect();
     for topic in wanted {
-        let found = if known.iter().any(|it| it.name == topic.name) {
-            Some(admin.describe_topic(&topic.name).await?)
-        } else {
-            None
-        };
-        match Difference::of(topic, found.as_ref()) {
+        match Difference::of(topic, described.get(&topic.name).copied()) {
             Ok(difference) => differences.push(with_kept_retention(admin, difference).await),
             Err(refusal) => refusals.push(refusal),
         }

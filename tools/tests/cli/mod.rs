@@ -13,6 +13,7 @@ mod groups;
 mod migrate;
 mod queues;
 mod remote;
+mod request_counts;
 mod schemas;
 mod screen;
 mod tour;

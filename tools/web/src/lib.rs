@@ -64,7 +64,8 @@ mod web;
 pub use credentials::{RequestCredentials, random_token};
 pub use error::HttpError;
 pub use options::{
-    Access, CheckedLogin, CommandOptions, HttpConnection, Logins, Options, Provider, Waits,
+    Access, CheckedLogin, CommandOptions, HttpConnection, LocalMetadata, Logins, Options, Provider,
+    Waits,
 };
 pub use prefix::PathPrefix;
 pub use rights::{AclResource, CallerRights};

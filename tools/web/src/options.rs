@@ -68,6 +68,16 @@ pub struct HttpConnection {
     pub logins: Option<Arc<dyn Logins>>,
     /// Needed if the serving program limits its requests.
     pub waits: Option<Arc<dyn Waits>>,
+    /// Without it, each request that publishes or reads has its topic described.
+    pub metadata: Option<Arc<dyn LocalMetadata>>,
+}
+
+/// The metadata of the broker that serves the request. That broker must be the only bootstrap
+/// address of the callers' clients.
+pub trait LocalMetadata: Send + Sync {
+    /// Changes with each change of a topic, a setting or a right. `None` if the metadata may be out
+    /// of date.
+    fn version(&self) -> Option<u64>;
 }
 
 /// Counts the waits of workers, for jobs or for their turns to acknowledge, apart from all other

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use axum::http::StatusCode;
 use futures_util::future::BoxFuture;
 use thalweg_auth::{HttpCredentials, LoginContext, Principal, Rights};
-use thalweg_cluster::{AclSubject, Image};
-use thalweg_protocol::access::{AclFilter, ScramHash, WILDCARD};
+use thalweg_cluster::{AclSubject, Image, MetadataIndex};
+use thalweg_protocol::access::ScramHash;
 
 use super::access::{AdminPortCaller, HttpAccess, HttpRefusal};
 use super::guarded::HttpPeer;
@@ -58,6 +58,13 @@ impl HttpCaller {
     /// The name in the verified certificate of the connection.
     pub fn certificate_user(&self) -> Option<&str> {
         self.login_context.certificate_user.as_deref()
+    }
+
+    /// The last change of the metadata that this broker knows. `None` if the broker may have missed
+    /// later changes.
+    pub fn metadata_changed(&self) -> Option<MetadataIndex> {
+        let services = self.access.services()?;
+        services.lease.is_current().then(|| services.metadata.image().changed())
     }
 
     /// Exchanges the permit of an admitted request for the permit of a worker that waits for jobs.
@@ -124,18 +131,15 @@ impl HttpCaller {
 /// The brokers would compare such an ACL with the address of this broker, and so grant rights that
 /// the caller does not have.
 fn refuse_host_acls(image: &Image, subject: AclSubject<'_>) -> Result<(), HttpRefusal> {
-    let user = subject.user;
-    let names = subject.names().chain(subject.names_for_denials());
-    for filter in names.chain([WILDCARD.into()]).map(AclFilter::of_user) {
-        if image.access().acls().matching(&filter).any(|acl| acl.host != WILDCARD) {
-            return Err(HttpRefusal::new(
-                StatusCode::FORBIDDEN,
-                format!(
-                    "the rights of user {user:?} depend on the client's host, which a broker cannot pass on; run \
-                     `thalweg console` on your machine instead"
-                ),
-            ));
-        }
+    if !image.access().acls().depend_on_host(subject) {
+        return Ok(());
     }
-    Ok(())
+    let user = subject.user;
+    Err(HttpRefusal::new(
+        StatusCode::FORBIDDEN,
+        format!(
+            "the rights of user {user:?} depend on the client's host, which a broker cannot pass on; run \
+             `thalweg console` on your machine instead"
+        ),
+    ))
 }

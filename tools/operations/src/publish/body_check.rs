@@ -3,7 +3,7 @@
 use thalweg_protocol::batch::HEADER_BYTES;
 
 use super::body::Body;
-use super::check::{TopicRules, YieldPace, too_large};
+use super::check::{TopicRules, YieldPace, batch_bytes, too_large};
 use super::schema_check::SchemaCheck;
 use super::shape::LineFormat;
 use crate::{Failure, FailureKind, Warned, values};
@@ -15,14 +15,23 @@ const LINES_MAX: u32 = 1_000_000;
 /// the body.
 const RECORDS_BYTES_MAX: usize = 128 * 1024 * 1024;
 
-/// Returns the size of the largest record, as [`TopicRules::check`] does.
+/// The sizes of a body's records.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CheckedBody {
+    /// Of the largest record, as [`TopicRules::check`] returns it.
+    pub(super) largest_bytes: usize,
+    /// The exact size of the body's batch, if the body is one record with a value.
+    pub(super) single_bytes: Option<usize>,
+}
+
 pub(super) async fn check_body(
     body: &Body,
     shape: &LineFormat,
     rules: TopicRules,
     mut schemas: SchemaCheck,
-) -> Result<Warned<usize>, Failure> {
+) -> Result<Warned<CheckedBody>, Failure> {
     let mut largest = 0;
+    let mut single_bytes = None;
     let mut total = 0;
     let mut warnings = Vec::new();
     let mut pace = YieldPace::default();
@@ -38,6 +47,8 @@ pub(super) async fn check_body(
             for warning in schemas.check(shape, &draft).await.map_err(|it| it.map_text(locate))? {
                 warnings.push(format!("{}: {warning}", body.name(line)));
             }
+            single_bytes =
+                (total == 0 && draft.value.is_some()).then(|| batch_bytes(shape, &draft));
             largest = largest.max(bytes);
             total += bytes - HEADER_BYTES;
         }
@@ -52,5 +63,5 @@ pub(super) async fn check_body(
             tokio::task::yield_now().await;
         }
     }
-    Ok(Warned { result: largest, warnings })
+    Ok(Warned { result: CheckedBody { largest_bytes: largest, single_bytes }, warnings })
 }

@@ -8,9 +8,9 @@ use thalweg_protocol::codec::varint;
 
 use super::draft::Draft;
 use super::plain::PlainParts;
-use super::shape::LineFormat;
+use super::shape::{Format, LineFormat};
 use crate::remedy::PUBLISH_ANYWAY;
-use crate::topics::Demands;
+use crate::topics::{Demands, TopicLookup};
 use crate::{Failure, FailureKind, values};
 
 /// The bytes that a producer reserves in a batch for the lengths and deltas of a record, and of
@@ -102,11 +102,31 @@ impl TopicRules {
 
     /// Fails if the topic or the partition does not exist.
     pub(super) async fn fetch(client: &Client, shape: &LineFormat) -> Result<Self, Failure> {
-        let rules = Self::new(&client.admin().describe_topic_metadata(&shape.topic).await?, false);
+        Self::new(&client.admin().describe_topic_metadata(&shape.topic).await?, false)
+            .fitting(shape)
+    }
+
+    /// Like [`Self::fetch`], without a request if an earlier description is enough.
+    pub(super) async fn look_up(topics: &TopicLookup, shape: &LineFormat) -> Result<Self, Failure> {
+        let known = topics.known(&shape.topic).map(|topic| Self::new(&topic, false));
+        let rules = match known.filter(|rules| !rules.need_current_offsets(shape)) {
+            Some(rules) => rules,
+            None => Self::new(&*topics.describe(&shape.topic).await?, false),
+        };
+        rules.fitting(shape)
+    }
+
+    /// A compacted topic may have got its first key, or lost its last key. The first enables the
+    /// checks of keys, and the second admits copies.
+    fn need_current_offsets(&self, shape: &LineFormat) -> bool {
+        self.is_compacted && (!self.may_have_keys || shape.format == Format::Json)
+    }
+
+    fn fitting(self, shape: &LineFormat) -> Result<Self, Failure> {
         if let Some(partition) = shape.partition {
-            rules.check_partition(shape, partition)?;
+            self.check_partition(shape, partition)?;
         }
-        Ok(rules)
+        Ok(self)
     }
 
     fn check_partition(&self, shape: &LineFormat, partition: i32) -> Result<(), Failure> {
@@ -156,7 +176,7 @@ pub(super) fn too_large(text: String) -> Failure {
 
 /// The exact size of a batch with only this record, so that a copy of the largest record that a
 /// topic holds is not refused.
-fn batch_bytes(shape: &LineFormat, draft: &Draft<'_>) -> usize {
+pub(super) fn batch_bytes(shape: &LineFormat, draft: &Draft<'_>) -> usize {
     /// The attributes, and the deltas of timestamp and offset.
     const FIXED_BYTES: usize = 3;
     let prefix = |count: usize| varint::i64_bytes(i64::try_from(count).unwrap_or(i64::MAX));

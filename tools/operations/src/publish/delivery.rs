@@ -19,16 +19,34 @@ use crate::{Failure, FailureKind, values};
 /// The most records that wait for their acknowledgement. Sending pauses at this number.
 const WAITING_MAX: usize = 64 * 1024;
 
+/// Whether other requests send with the same producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ProducerUse {
+    Alone,
+    Shared,
+}
+
+/// The result of [`deliver`].
+#[derive(Debug)]
+pub(super) struct BodyDelivery {
+    pub(super) publication: Publication,
+    /// Whether a record was not stored because its batch of several records was refused.
+    pub(super) has_refused_batch: bool,
+    /// Whether a record has failed by anything other than the final refusal of its batch.
+    pub(super) has_send_fault: bool,
+}
+
 /// Sends all records and waits for their outcomes. After a failure no further record is sent, so
 /// that a body does not wait for one delivery timeout after the other.
 pub(super) async fn deliver(
     producer: &Producer,
+    producer_use: ProducerUse,
     shape: &LineFormat,
     body: &Body,
     mut parts: BodyParts<'_>,
     mut copy_check: CopyCheck,
     mut router: TombstoneRouter,
-) -> Publication {
+) -> BodyDelivery {
     let started = Started::now();
     let before = producer.stats();
     let mut tally = Tally::default();
@@ -72,8 +90,11 @@ pub(super) async fn deliver(
             }
         }
     }
-    // The receipts contain the errors.
-    drop(producer.flush().await);
+    // A flush would wait for the records of other requests.
+    if producer_use == ProducerUse::Alone {
+        // The receipts contain the errors.
+        drop(producer.flush().await);
+    }
     for (line, receipt) in waiting {
         tally.settle(line, receipt).await;
     }
@@ -93,7 +114,11 @@ pub(super) async fn deliver(
         retries: after.retries - before.retries,
     };
     let warnings = [copy_warnings, parts.take_warnings()].concat();
-    Publication { totals, offsets, failed: tally.failed, warnings }
+    BodyDelivery {
+        publication: Publication { totals, offsets, failed: tally.failed, warnings },
+        has_refused_batch: tally.has_refused_batch,
+        has_send_fault: tally.has_send_fault,
+    }
 }
 
 /// The outcomes so far.
@@ -101,6 +126,8 @@ pub(super) async fn deliver(
 struct Tally {
     stored: BTreeMap<i32, StoredRecords>,
     failed: Vec<FailedLines>,
+    has_refused_batch: bool,
+    has_send_fault: bool,
 }
 
 impl Tally {
@@ -130,7 +157,15 @@ impl Tally {
                 stored.last_offset = offset;
                 stored.records += 1;
             }
-            Err(error) => self.add_failed(line, error.into()),
+            Err(error) => {
+                match error {
+                    SendError::Refused { records, .. } if !error.maybe_stored() => {
+                        self.has_refused_batch |= records > 1;
+                    }
+                    _ => self.has_send_fault = true,
+                }
+                self.add_failed(line, error.into());
+            }
         }
     }
 
@@ -179,7 +214,8 @@ pub struct Published {
     pub batches: u64,
     /// The size of all batches as they were sent, after compression.
     pub sent_bytes: u64,
-    /// The number of retries of batches.
+    /// The number of retries of batches. Over HTTP, a single record also counts those of the same
+    /// user's other records for this topic.
     pub retries: u64,
 }
 

@@ -15,6 +15,7 @@ mod format_warnings;
 mod json;
 mod keys;
 mod plain;
+mod producers;
 mod publisher;
 mod reencoded;
 mod refusal;

@@ -1,68 +1,56 @@
-//! Lends a producer to each request that publishes.
+//! Checks and publishes the records of one client's requests.
 //!
-//! A request has its producer alone, so that its records never share a refused batch with those of
-//! another request. Producers are used again, because each needs an id from the controller and
-//! leaves state in every partition that it writes to.
+//! Requests with one small record share a producer. If a batch with the records of several requests
+//! is refused, each request sends its record again with a producer of its own. So a request fails
+//! only for its own record, and learns nothing about the others. Every other request has its
+//! producer alone from the start.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::collections::BTreeSet;
 
-use thalweg_client::{Client, Delivered, Producer, TopicId};
+use futures_util::future::BoxFuture;
+use thalweg_client::{Client, Delivered, Producer};
 
 use super::body::Body;
-use super::body_check::check_body;
+use super::body_check::{CheckedBody, check_body};
 use super::check::TopicRules;
-use super::delivery::{Publication, deliver};
+use super::delivery::{BodyDelivery, ProducerUse, Publication, deliver};
 use super::draft::Draft;
 use super::keys::SearchTime;
+use super::producers::{ProducerPool, Purpose};
 use super::sample::KeySamples;
-use super::schema_check::{SchemaCheck, SubjectCache};
+use super::schema_check::{RegistryCache, SchemaCheck};
 use super::schemas::CopyCheck;
 use super::shape::LineFormat;
 use super::tombstones::TombstoneRouter;
 use crate::Failure;
+use crate::topics::TopicLookup;
 
-/// The most idle producers. Beyond that, the producer that was idle longest is dropped.
-const IDLE_MAX: usize = 64;
-
-/// The size of a batch unless a record needs more.
-const BATCH_BYTES: usize = 1024 * 1024;
-
-/// The memory of a producer, in addition to one batch.
-const MEMORY_BYTES: usize = 16 * 1024 * 1024;
-
-/// Longer than an election, and shorter than the time after which a silent HTTP connection is
-/// closed.
-const DELIVERY_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// The time in which another replica takes over from a leader whose disk is full.
-const HANDOVER_MAX: Duration = Duration::from_secs(2);
+/// The largest record that shares a producer. Larger records would gain little, and could fill the
+/// producer's memory.
+const SHARED_BYTES_MAX: usize = 16 * 1024;
 
 /// Publishes records for one client, and waits until they are as durable as their topic requires.
 #[derive(Debug, Default)]
 pub struct Publisher {
-    idle: Mutex<VecDeque<(Purpose, Producer)>>,
+    producers: ProducerPool,
     search_time: SearchTime,
     key_samples: KeySamples,
-    subjects: SubjectCache,
+    registry: RegistryCache,
 }
 
-/// The requests that a producer suits. A producer remembers its topic, so a topic that was replaced
-/// or has grown gets another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Purpose {
-    topic: TopicId,
-    partitions: usize,
-    batch_bytes: usize,
-    is_replicated: bool,
+/// A body that has passed its checks.
+#[derive(Clone, Copy)]
+struct Outgoing<'a> {
+    client: &'a Client,
+    shape: &'a LineFormat,
+    body: &'a Body,
+    rules: TopicRules,
+    sizes: CheckedBody,
 }
 
-impl Purpose {
-    fn new(rules: TopicRules, largest_bytes: usize) -> Self {
-        let batch_bytes = largest_bytes.next_power_of_two().max(BATCH_BYTES);
-        let TopicRules { id: topic, partitions, is_replicated, .. } = rules;
-        Self { topic, partitions, batch_bytes, is_replicated }
+impl Outgoing<'_> {
+    fn purpose(&self) -> Purpose {
+        Purpose::new(self.rules, self.sizes.largest_bytes)
     }
 }
 
@@ -71,28 +59,69 @@ impl Publisher {
     /// are listed in the result.
     pub async fn publish(
         &self,
-        client: &Client,
+        topics: &TopicLookup,
         shape: &LineFormat,
         body: &Body,
     ) -> Result<Publication, Failure> {
         shape.check()?;
-        let rules = TopicRules::fetch(client, shape).await?;
-        let schemas = SchemaCheck::new(client, shape, rules).sharing(&self.subjects);
+        let client = topics.client();
+        let rules = TopicRules::look_up(topics, shape).await?;
+        let schemas = SchemaCheck::new(client, shape, rules).sharing(&self.registry);
         let checked = check_body(body, shape, rules, schemas).await?;
-        let purpose = Purpose::new(rules, checked.result);
         let mut of_schemas = checked.warnings;
-        of_schemas.extend(shape.encoders.context_warnings(client, &shape.topic).await);
-        let producer = self.take(client, purpose).await?;
-        let copy_check =
-            CopyCheck::new(client, shape, rules).sharing(&self.search_time, &self.key_samples);
-        let router = TombstoneRouter::new(client, shape, rules);
-        let parts = body.parts(shape)?;
-        let mut publication = deliver(&producer, shape, body, parts, copy_check, router).await;
+        of_schemas.extend(self.registry.context_warnings(client, shape).await);
+        let outgoing = Outgoing { client, shape, body, rules, sizes: checked.result };
+        let mut publication = match self.publish_shared(outgoing).await? {
+            Some(publication) => publication,
+            None => self.publish_alone(outgoing).await?,
+        };
         publication.warnings.extend(of_schemas);
+        Ok(publication)
+    }
+
+    /// `None` if nothing is stored, and the body needs a producer of its own.
+    async fn publish_shared(&self, outgoing: Outgoing<'_>) -> Result<Option<Publication>, Failure> {
+        let Some(bytes) = outgoing.sizes.single_bytes.filter(|it| *it <= SHARED_BYTES_MAX) else {
+            return Ok(None);
+        };
+        let Some(share) = self.producers.join(outgoing.client, outgoing.purpose()).await? else {
+            return Ok(None);
+        };
+        let delivery = self.send(share.producer(), ProducerUse::Shared, outgoing);
+        let BodyDelivery { mut publication, has_refused_batch, has_send_fault } =
+            share.wait_for(delivery).await?;
+        if !has_send_fault {
+            share.settle();
+        }
+        // The producer's statistics include the records of other requests.
+        let totals = &mut publication.totals;
+        totals.batches = totals.records;
+        totals.sent_bytes = totals.records * bytes as u64;
+        Ok((!has_refused_batch).then_some(publication))
+    }
+
+    async fn publish_alone(&self, outgoing: Outgoing<'_>) -> Result<Publication, Failure> {
+        let producer = self.producers.take(outgoing.client, outgoing.purpose()).await?;
+        let publication = self.send(&producer, ProducerUse::Alone, outgoing).await?.publication;
         if publication.failed.is_empty() {
-            self.keep(purpose, producer);
+            self.producers.keep(outgoing.purpose(), producer);
         }
         Ok(publication)
+    }
+
+    fn send<'a>(
+        &'a self,
+        producer: &'a Producer,
+        producer_use: ProducerUse,
+        Outgoing { client, shape, body, rules, .. }: Outgoing<'a>,
+    ) -> BoxFuture<'a, Result<BodyDelivery, Failure>> {
+        Box::pin(async move {
+            let copy_check =
+                CopyCheck::new(client, shape, rules).sharing(&self.search_time, &self.key_samples);
+            let router = TombstoneRouter::new(client, shape, rules);
+            let parts = body.parts(shape)?;
+            Ok(deliver(producer, producer_use, shape, body, parts, copy_check, router).await)
+        })
     }
 
     /// Publishes one record. Of a tombstone for several partitions, returns the last copy.
@@ -106,7 +135,7 @@ impl Publisher {
         let shape = LineFormat { partition, ..LineFormat::new(topic) };
         let rules = TopicRules::fetch(client, &shape).await?;
         let purpose = Purpose::new(rules, rules.check(&shape, draft)?);
-        let producer = self.take(client, purpose).await?;
+        let producer = self.producers.take(client, purpose).await?;
         let mut router = TombstoneRouter::new(client, &shape, rules);
         let mut partitions = BTreeSet::new();
         if let Some(key) = router.key_of(draft) {
@@ -117,39 +146,7 @@ impl Publisher {
             producer.send(shape.record(draft, Some(partition))).await?.await?;
         }
         let delivered = producer.send(shape.record(draft, last)).await?.await?;
-        self.keep(purpose, producer);
+        self.producers.keep(purpose, producer);
         Ok(delivered)
-    }
-
-    async fn take(&self, client: &Client, purpose: Purpose) -> Result<Producer, Failure> {
-        if let Some(producer) = self.take_idle(purpose) {
-            return Ok(producer);
-        }
-        let builder = client
-            .producer()
-            .batch_bytes(purpose.batch_bytes)
-            .memory_bytes_max(MEMORY_BYTES + purpose.batch_bytes)
-            .delivery_timeout(DELIVERY_TIMEOUT)
-            .storage_full_timeout(if purpose.is_replicated { HANDOVER_MAX } else { Duration::ZERO })
-            .send_timeout(DELIVERY_TIMEOUT);
-        Ok(builder.build().await?)
-    }
-
-    fn take_idle(&self, purpose: Purpose) -> Option<Producer> {
-        let mut idle = self.idle();
-        let index = idle.iter().rposition(|(suits, _)| *suits == purpose)?;
-        idle.remove(index).map(|(_, producer)| producer)
-    }
-
-    fn keep(&self, purpose: Purpose, producer: Producer) {
-        let mut idle = self.idle();
-        if idle.len() >= IDLE_MAX {
-            idle.pop_front();
-        }
-        idle.push_back((purpose, producer));
-    }
-
-    fn idle(&self) -> MutexGuard<'_, VecDeque<(Purpose, Producer)>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

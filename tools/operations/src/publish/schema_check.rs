@@ -29,40 +29,66 @@ use crate::schemas::subjects_of_topic;
 use crate::values::{printable, shell_word};
 use crate::{Failure, FailureKind};
 
-/// The time for which further requests use the subjects that one request has looked up.
-const SUBJECTS_AGE_MAX: Duration = Duration::from_secs(5);
+/// The time for which further requests use an answer that one request has looked up.
+const ANSWER_AGE_MAX: Duration = Duration::from_secs(5);
 
-/// At this number of topics, a [`SubjectCache`] forgets all of them.
-const TOPICS_MAX: usize = 1_000;
+/// At this number of answers, a [`RegistryCache`] forgets all of them.
+const ANSWERS_MAX: usize = 1_000;
 
 const COPY_ADVICE: &str =
     "unless its readers use another registry, import the schemas first, or encode the records anew";
 
-/// The subjects of each topic, and the time of their lookup.
-type SubjectsByTopic = HashMap<String, (Started, Vec<String>)>;
+#[derive(Debug, PartialEq, Eq, Hash)]
+enum RegistryQuestion {
+    Subjects { topic: String },
+    ContextWarnings { topic: String, schemas: String },
+}
+
+/// The answer to each question, and the time of its lookup.
+type RegistryAnswers = HashMap<RegistryQuestion, (Started, Vec<String>)>;
 
 /// Spares the requests of one user a call of the registry each. Clones share their entries.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SubjectCache(Arc<Mutex<SubjectsByTopic>>);
+pub(super) struct RegistryCache(Arc<Mutex<RegistryAnswers>>);
 
-impl SubjectCache {
-    fn get<'a>(&'a self, client: &'a Client, topic: &'a str) -> BoxFuture<'a, Vec<String>> {
-        Box::pin(async move {
-            let cached = self.entries().get(topic).cloned();
-            if let Some((_, subjects)) = cached.filter(|(at, _)| at.elapsed() < SUBJECTS_AGE_MAX) {
-                return subjects;
-            }
-            let subjects = subjects_of_topic(&Registry::of_cluster(client.admin()), topic).await;
-            let mut entries = self.entries();
-            if entries.len() >= TOPICS_MAX {
-                entries.clear();
-            }
-            entries.insert(topic.to_owned(), (Started::now(), subjects.clone()));
-            subjects
-        })
+impl RegistryCache {
+    fn subjects<'a>(&'a self, client: &'a Client, topic: &'a str) -> BoxFuture<'a, Vec<String>> {
+        let question = RegistryQuestion::Subjects { topic: topic.to_owned() };
+        Box::pin(self.answer(question, async move {
+            subjects_of_topic(&Registry::of_cluster(client.admin()), topic).await
+        }))
     }
 
-    fn entries(&self) -> MutexGuard<'_, SubjectsByTopic> {
+    /// See [`Encoders::context_warnings`](super::encoding::Encoders::context_warnings).
+    pub(super) async fn context_warnings(
+        &self,
+        client: &Client,
+        shape: &LineFormat,
+    ) -> Vec<String> {
+        let Some(schemas) = shape.encoders.names() else { return Vec::new() };
+        let question = RegistryQuestion::ContextWarnings { topic: shape.topic.clone(), schemas };
+        self.answer(question, shape.encoders.context_warnings(client, &shape.topic)).await
+    }
+
+    async fn answer(
+        &self,
+        question: RegistryQuestion,
+        lookup: impl Future<Output = Vec<String>>,
+    ) -> Vec<String> {
+        let cached = self.entries().get(&question).cloned();
+        if let Some((_, answer)) = cached.filter(|(at, _)| at.elapsed() < ANSWER_AGE_MAX) {
+            return answer;
+        }
+        let answer = lookup.await;
+        let mut entries = self.entries();
+        if entries.len() >= ANSWERS_MAX {
+            entries.clear();
+        }
+        entries.insert(question, (Started::now(), answer.clone()));
+        answer
+    }
+
+    fn entries(&self) -> MutexGuard<'_, RegistryAnswers> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -74,7 +100,7 @@ pub struct SchemaCheck {
     rules: TopicRules,
     /// `None` once the registry has failed, which would delay each further record.
     decoder: Option<Decoder>,
-    cache: SubjectCache,
+    cache: RegistryCache,
     /// Looked up at the first record without a schema.
     subjects: Option<Vec<String>>,
     has_named_copy: bool,
@@ -93,14 +119,14 @@ impl SchemaCheck {
             client: client.clone(),
             rules,
             decoder: Some(Decoder::of_cluster(client.admin()).for_topic(&shape.topic)),
-            cache: SubjectCache::default(),
+            cache: RegistryCache::default(),
             subjects: None,
             has_named_copy: false,
             has_named_subject: false,
         }
     }
 
-    pub(super) fn sharing(self, cache: &SubjectCache) -> Self {
+    pub(super) fn sharing(self, cache: &RegistryCache) -> Self {
         Self { cache: cache.clone(), ..self }
     }
 
@@ -123,7 +149,7 @@ impl SchemaCheck {
             && !self.rules.refuses(plain)
         {
             if self.subjects.is_none() {
-                self.subjects = Some(self.cache.get(&self.client, &shape.topic).await);
+                self.subjects = Some(self.cache.subjects(&self.client, &shape.topic).await);
             }
             warnings.extend(self.check_subjects(plain, draft)?);
         }

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use thalweg_client::{
-    Client, ConsumeError, ConsumedRecord, Consumer, PartitionIndex, PartitionRange, StartAt,
+    Client, ConsumeError, ConsumedRecord, Consumer, ConsumerBuilder, PartitionIndex,
+    PartitionRange, StartAt,
 };
 use tokio::time::timeout;
 
@@ -15,6 +16,7 @@ use super::positions::Positions;
 use super::request::{End, ReadRequest, Start};
 use super::selection::Direction;
 use crate::remedy::FROM_OFFSET;
+use crate::topics::TopicLookup;
 use crate::{Failure, FailureKind, Reservation, values};
 
 /// The wait for the ends of the logs, for a reader that can begin without them.
@@ -32,6 +34,8 @@ pub struct RangeReader {
     /// The ranges of a reader without an end. Their times apply only to the records that the logs
     /// had at its start: it returns every record that arrives later.
     followed: BTreeMap<PartitionIndex, PartitionRange>,
+    /// Reads on after the consumer of a page, which is needed only if offsets have no records.
+    continuation: Option<ConsumerBuilder>,
 }
 
 #[derive(Debug)]
@@ -68,7 +72,46 @@ impl RangeReader {
             let gaps = Gap::in_ranges(&ranges);
             let followed = ranges.into_iter().filter(|_| request.end == End::Never);
             let followed = followed.map(|range| (range.partition, range)).collect();
-            Ok(Self { backlog: VecDeque::new(), memory: None, rest, gaps, followed })
+            Ok(Self {
+                backlog: VecDeque::new(),
+                memory: None,
+                rest,
+                gaps,
+                followed,
+                continuation: None,
+            })
+        })
+    }
+
+    /// Like [`Self::open`], for a request with an end whose caller takes at most `count` records.
+    /// It prefetches no more than these, and leaves no request waiting at a broker.
+    pub fn open_page<'a>(
+        topics: &'a TopicLookup,
+        request: &'a ReadRequest,
+        count: u32,
+    ) -> BoxFuture<'a, Result<Self, Failure>> {
+        Box::pin(async move {
+            assert_ne!(request.end, End::Never, "a page has an end");
+            let client = topics.client();
+            let mut page = request.checked_ranges(topics).await?;
+            if let Start::Last(count) = request.start {
+                return Self::open_newest(client, request, &page, count).await;
+            }
+            let gaps = Gap::in_ranges(&page);
+            let mut later = page.clone();
+            for (first, later) in page.iter_mut().zip(&mut later) {
+                first.stop_before(first.offsets.start.plus(count.into()));
+                later.start_at(first.offsets.end);
+            }
+            let has_later = later.iter().any(|range| !range.offsets.is_empty());
+            Ok(Self {
+                backlog: VecDeque::new(),
+                memory: None,
+                rest: Rest::Consumer(Box::new(consumer(client, request, &page).await?)),
+                gaps,
+                followed: BTreeMap::new(),
+                continuation: has_later.then(|| request.builder(client).ranges(&later)),
+            })
         })
     }
 
@@ -100,7 +143,14 @@ impl RangeReader {
         };
         let backlog = newest.records.into();
         let memory = Some(newest.memory);
-        Ok(Self { backlog, memory, rest, gaps: newest.gaps, followed: BTreeMap::new() })
+        Ok(Self {
+            backlog,
+            memory,
+            rest,
+            gaps: newest.gaps,
+            followed: BTreeMap::new(),
+            continuation: None,
+        })
     }
 
     /// The requested offsets that could not be read when the reader was opened. A reader that
@@ -120,6 +170,14 @@ impl RangeReader {
             (Some(record), _) => Some(Ok(record)),
             (None, Rest::Consumer(consumer)) => loop {
                 let next = consumer.next().await;
+                if let (None, Some(continuation)) = (&next, &self.continuation) {
+                    match Box::pin(continuation.clone().build()).await {
+                        Ok(later) => **consumer = later,
+                        Err(error) => return Some(Err(error)),
+                    }
+                    self.continuation = None;
+                    continue;
+                }
                 let Some(Ok(record)) = &next else { return next };
                 let is_too_old = |range: &PartitionRange| {
                     record.offset < range.log.end && !range.contains_time(record.timestamp)

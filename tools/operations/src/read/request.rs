@@ -1,6 +1,7 @@
 //! The description of the records to read, its check against the topic, and its offsets.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -13,11 +14,15 @@ use thalweg_client::{
 use thalweg_protocol::TimeRange;
 
 use super::positions::Positions;
+use crate::topics::TopicLookup;
 use crate::{Failure, FailureKind, MemoryBudget, groups};
 
 /// If an offset that the log does not have is at least this large, the user probably meant a time:
 /// as seconds since 1970 it would be in 2001 or later.
 const TIME_MIN: i64 = 1_000_000_000;
+
+/// A partition, with its offsets from the log start to the high watermark.
+type LogOffsets = (PartitionIndex, RangeInclusive<Offset>);
 
 /// The records to read.
 #[derive(Clone, Debug)]
@@ -114,15 +119,48 @@ impl ReadRequest {
         client: &'a Client,
     ) -> BoxFuture<'a, Result<Vec<PartitionRange>, Failure>> {
         Box::pin(async move {
-            let admin = client.admin();
-            let topic = &self.topic;
             // Do not wait for other partitions, which may have no leader.
             let partitions = if let Some(partition) = self.partition {
                 vec![PartitionIndex::new(partition)]
             } else {
-                let described = admin.describe_topic_metadata(topic).await?.partitions;
-                described.into_iter().map(|it| it.partition).collect()
+                let described = client.admin().describe_topic_metadata(&self.topic).await?;
+                described.partitions.into_iter().map(|it| it.partition).collect()
             };
+            self.ranges_in(client, &partitions).await
+        })
+    }
+
+    /// [`Self::check`] and [`Self::ranges`], with no request for the description of a known topic.
+    pub(super) async fn checked_ranges(
+        &self,
+        topics: &TopicLookup,
+    ) -> Result<Vec<PartitionRange>, Failure> {
+        let topic = match topics.known(&self.topic) {
+            Some(topic) => topic,
+            None => topics.describe(&self.topic).await?,
+        };
+        let mut partitions: Vec<_> = topic.partitions.iter().map(|it| it.partition).collect();
+        if let Some(chosen) = self.partition {
+            partitions.retain(|partition| partition.get() == chosen);
+            if partitions.is_empty() {
+                return Err(Failure::no_partition(&self.topic, chosen, topic.partitions.len()));
+            }
+        }
+        let ranges = self.ranges_in(topics.client(), &partitions).await?;
+        let logs: Vec<_> =
+            ranges.iter().map(|it| (it.partition, it.log.start..=it.log.end)).collect();
+        self.check_offsets(&logs)?;
+        Ok(ranges)
+    }
+
+    fn ranges_in<'a>(
+        &'a self,
+        client: &'a Client,
+        partitions: &'a [PartitionIndex],
+    ) -> BoxFuture<'a, Result<Vec<PartitionRange>, Failure>> {
+        Box::pin(async move {
+            let admin = client.admin();
+            let topic = &self.topic;
             let (from, positions) = match &self.start {
                 Start::At(start) => (*start, BTreeMap::new()),
                 Start::Last(_) => (StartAt::Earliest, BTreeMap::new()),
@@ -137,7 +175,7 @@ impl ReadRequest {
                 }
             };
             let until = if let End::Before(place) = self.end { place } else { StartAt::Latest };
-            let mut ranges = client.ranges(topic, &partitions, from, until, self.isolation).await?;
+            let mut ranges = client.ranges(topic, partitions, from, until, self.isolation).await?;
             for range in &mut ranges {
                 range.times = range.times.intersection(self.times);
                 let Some(&offset) = positions.get(&range.partition) else { continue };
@@ -186,21 +224,21 @@ impl ReadRequest {
 
     /// The same for a topic that is described already.
     pub fn check_against(&self, partitions: &[DescribedPartition]) -> Result<(), Failure> {
-        let Some(partition) = self.partition else { return self.check_offsets(partitions) };
-        let Some(chosen) = partitions.iter().find(|log| log.partition.get() == partition) else {
-            return Err(Failure::no_partition(&self.topic, partition, partitions.len()));
-        };
-        self.check_offsets(std::slice::from_ref(chosen))
+        let is_chosen =
+            |log: &&DescribedPartition| self.partition.is_none_or(|it| it == log.partition.get());
+        let chosen = partitions.iter().filter(is_chosen);
+        let logs: Vec<_> =
+            chosen.map(|it| (it.partition, it.log_start..=it.high_watermark)).collect();
+        match self.partition.filter(|_| logs.is_empty()) {
+            Some(partition) => Err(Failure::no_partition(&self.topic, partition, partitions.len())),
+            None => self.check_offsets(&logs),
+        }
     }
 
-    fn check_offsets(&self, partitions: &[DescribedPartition]) -> Result<(), Failure> {
+    fn check_offsets(&self, logs: &[LogOffsets]) -> Result<(), Failure> {
+        // A broker without a replica of the partition answers, but does not know the offsets.
         let is_missing = |offset: &Offset| {
-            !partitions.iter().any(|log| {
-                // A broker without a replica of the partition answers, but does not know the
-                // offsets.
-                log.high_watermark == Offset::NONE
-                    || (log.log_start..=log.high_watermark).contains(offset)
-            })
+            !logs.iter().any(|(_, log)| *log.end() == Offset::NONE || log.contains(offset))
         };
         let from = match self.start {
             Start::At(StartAt::Offset(offset)) => Some(offset),
@@ -212,13 +250,10 @@ impl ReadRequest {
             _ => None,
         };
         let Some(offset) = from.into_iter().chain(until).find(is_missing) else { return Ok(()) };
-        let range = |log: &DescribedPartition| {
-            format!(
-                "partition {} holds offsets {} up to {}",
-                log.partition, log.log_start, log.high_watermark
-            )
+        let range = |(partition, log): &LogOffsets| {
+            format!("partition {partition} holds offsets {} up to {}", log.start(), log.end())
         };
-        let ranges = partitions.iter().map(range).collect::<Vec<_>>().join("; ");
+        let ranges = logs.iter().map(range).collect::<Vec<_>>().join("; ");
         let hint = (offset.get() >= TIME_MIN).then(|| format!("a time is written as @{offset}"));
         Err(Failure::new(
             FailureKind::Refused(ErrorCode::OffsetOutOfRange),

@@ -1,9 +1,11 @@
-//! Creates a topic.
+//! Creates topics.
+
+use std::collections::{BTreeMap, HashMap};
 
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, CreatedTopic, DescribedTopic, ErrorCode, NewTopic};
+use thalweg_client::{Admin, AdminError, CreatedTopic, DescribedTopic, ErrorCode, NewTopic};
 
 use super::existing::check_existing;
 use super::list::TopicSummary;
@@ -53,16 +55,16 @@ pub struct TopicCreation {
 }
 
 impl TopicRequest {
-    fn new_topic(&self) -> Result<NewTopic, Failure> {
-        settings::check_counts(self.partitions, self.replication_factor)?;
-        let mut topic = NewTopic::new(&self.topic);
+    fn new_topic(&self, name: &str, kept: &BTreeMap<String, String>) -> NewTopic {
+        let mut topic = NewTopic::new(name);
         if let Some(count) = self.partitions {
             topic = topic.partitions(count);
         }
         if let Some(count) = self.replication_factor {
             topic = topic.replication_factor(count);
         }
-        Ok(self.configs.iter().fold(topic, |topic, (key, value)| topic.config(key, value)))
+        let topic = self.configs.iter().fold(topic, |topic, (key, value)| topic.config(key, value));
+        kept.iter().fold(topic, |topic, (key, value)| topic.config(key, value))
     }
 }
 
@@ -71,49 +73,84 @@ pub fn create<'a>(
     request: &'a TopicRequest,
 ) -> BoxFuture<'a, Result<Warned<TopicCreation>, Failure>> {
     Box::pin(async move {
-        refuse_seconds(&request.configs)?;
-        let mut warnings = Vec::new();
-        let topic = request.new_topic()?;
-        let kept = retention_to_keep(admin, None, &request.configs).await;
-        let topic = kept.iter().fold(topic, |topic, (key, value)| topic.config(key, value));
-        let created = if request.validate {
-            admin.validate_topic(topic).await
-        } else {
-            admin.create_topic(topic).await
-        };
-        let CreatedTopic { name, id, partitions, replication_factor } = match created {
-            Err(error) if request.if_not_exists && error.code() == Some(ErrorCode::TopicExists) => {
-                let described = admin.describe_topic(&request.topic).await?;
-                warnings.extend(check_existing(&described, &request.configs)?);
-                return Ok(Warned { result: existing(described), warnings });
-            }
-            created => created?,
-        };
-        warnings.extend(kept_retention_note(&name, &kept));
-        // The topic is created, so ignore errors and leave out details that are not available.
-        let described =
-            if request.validate { None } else { admin.describe_topic(&name).await.ok() };
-        if let Some(error) = described.as_ref().and_then(offline) {
-            warnings.push(format!(
-                "warning: nothing can be written to topic {name}: {error}; `thalweg cluster status` shows the disks"
-            ));
-        }
-        warnings.extend(described.as_ref().and_then(minimum_warning));
-        let result = TopicCreation {
-            summary: TopicSummary::new(name, id, partitions, replication_factor),
-            created: !request.validate,
-            existed: false,
-            insync_replicas_min: described.as_ref().map(insync_replicas_min),
-        };
-        Ok(Warned { result, warnings })
+        create_all(admin, request, std::slice::from_ref(&request.topic)).await?.remove(0)
     })
 }
 
-fn existing(topic: DescribedTopic) -> TopicCreation {
+type Creation = Result<Warned<TopicCreation>, Failure>;
+
+/// Like [`create`], for these different names instead of the request's own. Each topic succeeds or
+/// fails on its own.
+pub fn create_all<'a>(
+    admin: &'a Admin,
+    request: &'a TopicRequest,
+    names: &'a [String],
+) -> BoxFuture<'a, Result<Vec<Creation>, Failure>> {
+    Box::pin(async move {
+        refuse_seconds(&request.configs)?;
+        settings::check_counts(request.partitions, request.replication_factor)?;
+        let kept = retention_to_keep(admin, None, &request.configs).await;
+        let topics = names.iter().map(|name| request.new_topic(name, &kept)).collect();
+        let results = if request.validate {
+            admin.validate_topics(topics).await
+        } else {
+            admin.create_topics(topics).await
+        };
+        let is_accepted = |error: &AdminError| {
+            request.if_not_exists && error.code() == Some(ErrorCode::TopicExists)
+        };
+        let present = names
+            .iter()
+            .zip(&results)
+            .filter(|(_, result)| result.as_ref().map_or_else(is_accepted, |_| !request.validate));
+        let present: Vec<_> = present.map(|(name, _)| name.clone()).collect();
+        let described = admin.describe_named_topics(&present).await.map(|topics| {
+            topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect::<HashMap<_, _>>()
+        });
+        let creation = |(name, result): (&String, Result<CreatedTopic, AdminError>)| {
+            let found = described.as_ref().map(|described| described.get(name));
+            match (result, found) {
+                // The topic is created, so leave out the details that are not available.
+                (Ok(topic), found) => Ok(created(request, topic, found.ok().flatten(), &kept)),
+                (Err(error), Ok(Some(topic))) if is_accepted(&error) => {
+                    let warnings = check_existing(topic, &request.configs)?.into_iter().collect();
+                    Ok(Warned { result: existing(topic), warnings })
+                }
+                (Err(error), Err(cause)) if is_accepted(&error) => Err(cause.clone().into()),
+                (Err(error), _) => Err(error.into()),
+            }
+        };
+        Ok(names.iter().zip(results).map(creation).collect())
+    })
+}
+
+fn created(
+    request: &TopicRequest,
+    CreatedTopic { name, id, partitions, replication_factor }: CreatedTopic,
+    described: Option<&DescribedTopic>,
+    kept: &BTreeMap<String, String>,
+) -> Warned<TopicCreation> {
+    let mut warnings = Vec::from_iter(kept_retention_note(&name, kept));
+    if let Some(error) = described.and_then(offline) {
+        warnings.push(format!(
+            "warning: nothing can be written to topic {name}: {error}; `thalweg cluster status` shows the disks"
+        ));
+    }
+    warnings.extend(described.and_then(minimum_warning));
+    let result = TopicCreation {
+        summary: TopicSummary::new(name, id, partitions, replication_factor),
+        created: !request.validate,
+        existed: false,
+        insync_replicas_min: described.map(insync_replicas_min),
+    };
+    Warned { result, warnings }
+}
+
+fn existing(topic: &DescribedTopic) -> TopicCreation {
     let partitions = topic.partitions.len();
     let replication_factor = topic.replication_factor();
     TopicCreation {
-        summary: TopicSummary::new(topic.name, topic.id, partitions, replication_factor),
+        summary: TopicSummary::new(topic.name.clone(), topic.id, partitions, replication_factor),
         created: false,
         existed: true,
         insync_replicas_min: None,

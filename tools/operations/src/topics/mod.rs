@@ -12,6 +12,7 @@ mod existing;
 mod health;
 mod holds;
 mod key_order;
+mod known;
 mod list;
 mod loss;
 mod protection;
@@ -21,7 +22,7 @@ mod validation;
 
 pub use alter::{Factor, TopicChange, TopicDone, alter};
 pub use count::RecordCount;
-pub use create::{TopicCreation, TopicRequest, create};
+pub use create::{TopicCreation, TopicRequest, create, create_all};
 pub use delete::{
     DeletedRange, DeletionOptions, DeletionPreview, NewStart, TopicDeletion, TopicDeletionPreview,
     delete, delete_records, plan_deletion, space_warnings,
@@ -30,6 +31,7 @@ pub use describe::{PartitionDescription, TopicDescription, TopicSetting, source_
 pub use effect::Losses;
 pub use health::{check_warnings, lagging, out_of_sync, partition_problems, placement};
 pub use key_order::moved_keys_note;
+pub use known::{KnownTopics, TopicLookup};
 pub(crate) use list::prefix_of;
 pub use list::{
     ListedTopic, TopicContent, TopicNames, TopicSummary, count_hidden, is_pattern, list,

@@ -46,6 +46,7 @@ struct State {
     login_options: Vec<String>,
     builder: ClientBuilder,
     client: Client,
+    page_client: Client,
     /// Not shared, because its cache has only the schemas that this caller may read.
     decoder: Decoder,
     /// At most one value of each type.
@@ -67,6 +68,7 @@ impl Caller {
         builder: ClientBuilder,
     ) -> Result<Self, ConfigError> {
         let client = builder.clone().build()?;
+        let page_client = builder.clone().build()?;
         let decoder = Decoder::of_cluster(client.admin());
         let dropped = CancellationToken::new();
         let state = Arc::new(State {
@@ -75,6 +77,7 @@ impl Caller {
             login_options,
             builder,
             client,
+            page_client,
             decoder,
             cached: Mutex::default(),
             _cancels_dropped: dropped.clone().drop_guard(),
@@ -122,6 +125,12 @@ impl Caller {
     /// The client of all requests with these credentials.
     pub(crate) fn client(&self) -> &Client {
         &self.state.client
+    }
+
+    /// The client of all pages of records that are read with these credentials. A quota pauses a
+    /// whole connection, so reading and publishing must not share one.
+    pub(crate) fn page_client(&self) -> &Client {
+        &self.state.page_client
     }
 
     /// A client with connections of its own, because long polls would fill a shared connection.

@@ -12,6 +12,8 @@ use axum::http::header::{AUTHORIZATION, HOST};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode};
 use subtle::ConstantTimeEq;
+use thalweg_client::Client;
+use thalweg_operations::topics::TopicLookup;
 
 use super::client::{Caller, CallerId};
 use super::cookie::{Cookie, is_forwarded_https};
@@ -131,6 +133,12 @@ impl Visitor {
     /// The name in the browser's client certificate.
     pub(crate) fn certificate_user(&self) -> Option<&str> {
         self.connection.logins.as_ref()?.certificate_user()
+    }
+
+    /// Describes topics for this request, with one of the caller's clients.
+    pub(crate) fn topics(&self, caller: &Caller, client: &Client) -> TopicLookup {
+        let version = self.connection.metadata.as_ref().and_then(|metadata| metadata.version());
+        TopicLookup::new(client, caller.cached(), version)
     }
 
     /// The user of the session, without a check of the credentials.

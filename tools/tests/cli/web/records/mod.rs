@@ -5,6 +5,7 @@ mod find;
 mod follow;
 mod publish;
 mod read;
+mod sharing;
 
 use serde_json::Value;
 use tempfile::TempDir;

@@ -21,7 +21,7 @@ use thalweg_operations::{Failure, FailureKind, values, wording};
 
 use super::parameter::{at_most_one, optional, repeated};
 use super::stream::LINES;
-use crate::caller::Caller;
+use crate::caller::{Caller, Visitor};
 use crate::error::HttpError;
 use crate::extract::{Path, Query, RawBody};
 
@@ -153,6 +153,7 @@ fn layout(media_type: &str, shape: &LineFormat, lines: bool) -> Layout {
 }
 
 pub(super) async fn publish(
+    visitor: Visitor,
     caller: Caller,
     Path(topic): Path<String>,
     Query(query): Query<PublishQuery>,
@@ -171,8 +172,8 @@ pub(super) async fn publish(
         // Empty lines may be skipped, but an empty body is a value.
         shape.format = Format::Bytes;
     }
-    let mut publication =
-        caller.cached::<Publisher>().publish(caller.client(), &shape, &body).await?;
+    let topics = visitor.topics(&caller, caller.client());
+    let mut publication = caller.cached::<Publisher>().publish(&topics, &shape, &body).await?;
     let warnings = publication.warnings.into_iter().chain(format_warning);
     publication.warnings = warnings.map(|warning| wording::with_parameters(&warning)).collect();
     for lines in &mut publication.failed {

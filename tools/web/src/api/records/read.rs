@@ -36,13 +36,17 @@ use super::download::{Download, FileFormat, FileQuery, TRANSACTION_WAIT};
 use super::event_id::{self, EVENT_PARTITIONS_MAX};
 use super::parameter::{at_most_one, optional};
 use super::stream::{Chunk, Framing, SILENCE_MAX, StreamSource, respond};
-use crate::caller::Caller;
+use crate::caller::{Caller, Visitor};
 use crate::error::HttpError;
 use crate::extract::{Path, Query};
 use crate::web::Web;
 
 /// The largest `last`. These records are collected before the response begins.
 const LAST_MAX: usize = 10_000;
+
+/// The most records in a page. The pages of a caller share their connections. A longer response
+/// gets its own connections, so that it does not delay them.
+const PAGE_MAX: u32 = 10_000;
 
 /// With `follow`, how long the response is held back so that a refusal of the first fetch can
 /// become its HTTP status. It cannot wait for the first record, which may take hours.
@@ -125,6 +129,13 @@ impl ReadQuery {
         })
     }
 
+    /// The most records of the response, if it is a page.
+    fn page(&self) -> Option<u32> {
+        let last = self.last.map(|last| last as u64);
+        let count = u32::try_from(self.count.or(last)?).ok()?;
+        (count <= PAGE_MAX && !self.follow).then_some(count)
+    }
+
     fn start(&self, headers: &HeaderMap) -> Result<Start, HttpError> {
         let event = headers.get("last-event-id").filter(|id| !id.is_empty());
         let event = event.map(|id| String::from_utf8_lossy(id.as_bytes()));
@@ -148,6 +159,7 @@ impl ReadQuery {
 
 pub(super) async fn read(
     web: Web,
+    visitor: Visitor,
     caller: Caller,
     Path(topic): Path<String>,
     Query(query): Query<ReadQuery>,
@@ -166,10 +178,16 @@ pub(super) async fn read(
     };
     let mut file = Download::requested(&topic, wanted)?;
     let file_headers = file.as_ref().map_or_default(Download::headers);
-    let client = caller.own_client()?;
     let decoder = web.decoder(&caller);
     let remaining = query.count.unwrap_or(u64::MAX);
-    let reader = RangeReader::open(&client, &request).await?;
+    let page = query.page();
+    let client = if page.is_some() { caller.page_client().clone() } else { caller.own_client()? };
+    let reader = match page {
+        Some(count) => {
+            RangeReader::open_page(&visitor.topics(&caller, &client), &request, count).await?
+        }
+        None => RangeReader::open(&client, &request).await?,
+    };
     let framing = if file.is_some() { Framing::Lines } else { Framing::accepted(&headers) };
     let positions = reader.positions();
     let left_out = left_out(reader.gaps());

@@ -1,0 +1,192 @@
+//! The producers of one client's requests.
+//!
+//! Producers are used again, because each needs an id from the controller and leaves state in every
+//! partition that it writes to. A request either borrows a producer for itself, or joins the
+//! producer that the requests for a topic share, so that their records form batches.
+
+use std::collections::{HashMap, VecDeque};
+use std::pin::pin;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use thalweg_client::{Client, Producer, TopicId};
+use tokio::time::timeout;
+
+use super::check::TopicRules;
+use crate::Failure;
+
+/// The most idle producers. Beyond that, the producer that was idle longest is dropped.
+const IDLE_MAX: usize = 64;
+
+/// The most shared producers. Beyond that, any of them is dropped.
+const SHARED_MAX: usize = 256;
+
+/// The size of a batch unless a record needs more.
+const BATCH_BYTES: usize = 1024 * 1024;
+
+/// The memory of a producer, in addition to one batch.
+const MEMORY_BYTES: usize = 16 * 1024 * 1024;
+
+/// Longer than an election, and shorter than the time after which a silent HTTP connection is
+/// closed.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The time in which another replica takes over from a leader whose disk is full.
+const HANDOVER_MAX: Duration = Duration::from_secs(2);
+
+/// No request joins a producer in which another request has waited this long. A batch has the
+/// deadline of its first record, so a later record would lose that part of its own time.
+const JOINED_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// The requests that a producer suits. A producer remembers its topic, so a topic that was replaced
+/// or has grown gets another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Purpose {
+    topic: TopicId,
+    partitions: usize,
+    batch_bytes: usize,
+    is_replicated: bool,
+}
+
+impl Purpose {
+    pub(super) fn new(rules: TopicRules, largest_bytes: usize) -> Self {
+        let batch_bytes = largest_bytes.next_power_of_two().max(BATCH_BYTES);
+        let TopicRules { id: topic, partitions, is_replicated, .. } = rules;
+        Self { topic, partitions, batch_bytes, is_replicated }
+    }
+
+    async fn build(self, client: &Client) -> Result<Producer, Failure> {
+        let builder = client
+            .producer()
+            .batch_bytes(self.batch_bytes)
+            .memory_bytes_max(MEMORY_BYTES + self.batch_bytes)
+            .delivery_timeout(DELIVERY_TIMEOUT)
+            .storage_full_timeout(if self.is_replicated { HANDOVER_MAX } else { Duration::ZERO })
+            .send_timeout(DELIVERY_TIMEOUT);
+        Ok(builder.build().await?)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct ProducerPool {
+    idle: Mutex<VecDeque<(Purpose, Producer)>>,
+    shared: Mutex<HashMap<Purpose, Arc<SharedProducer>>>,
+}
+
+impl ProducerPool {
+    /// A producer for one request alone.
+    pub(super) async fn take(
+        &self,
+        client: &Client,
+        purpose: Purpose,
+    ) -> Result<Producer, Failure> {
+        match self.take_idle(purpose) {
+            Some(producer) => Ok(producer),
+            None => purpose.build(client).await,
+        }
+    }
+
+    fn take_idle(&self, purpose: Purpose) -> Option<Producer> {
+        let mut idle = lock(&self.idle);
+        let index = idle.iter().rposition(|(suits, _)| *suits == purpose)?;
+        idle.remove(index).map(|(_, producer)| producer)
+    }
+
+    /// Takes back a producer whose records were all stored.
+    pub(super) fn keep(&self, purpose: Purpose, producer: Producer) {
+        let mut idle = lock(&self.idle);
+        if idle.len() >= IDLE_MAX {
+            idle.pop_front();
+        }
+        idle.push_back((purpose, producer));
+    }
+
+    /// `None` while a request is overdue in the shared producer.
+    pub(super) async fn join(
+        &self,
+        client: &Client,
+        purpose: Purpose,
+    ) -> Result<Option<ProducerShare>, Failure> {
+        let usable = lock(&self.shared).get(&purpose).filter(|it| it.is_usable()).cloned();
+        let shared = match usable {
+            Some(shared) => shared,
+            None => self.share(purpose, purpose.build(client).await?),
+        };
+        let is_open = shared.overdue.load(Ordering::Relaxed) == 0;
+        Ok(is_open.then(|| ProducerShare { shared, is_settled: false }))
+    }
+
+    /// Returns the producer of another request, if that request was faster.
+    fn share(&self, purpose: Purpose, producer: Producer) -> Arc<SharedProducer> {
+        let mut all = lock(&self.shared);
+        all.retain(|_, shared| shared.is_usable());
+        if all.len() >= SHARED_MAX
+            && let Some(other) = all.keys().copied().find(|other| *other != purpose)
+        {
+            all.remove(&other);
+        }
+        let new = || {
+            let overdue = AtomicUsize::new(0);
+            Arc::new(SharedProducer { producer, overdue, is_retired: AtomicBool::new(false) })
+        };
+        Arc::clone(all.entry(purpose).or_insert_with(new))
+    }
+}
+
+#[derive(Debug)]
+struct SharedProducer {
+    producer: Producer,
+    /// The number of requests that have waited for more than [`JOINED_WAIT_MAX`].
+    overdue: AtomicUsize,
+    is_retired: AtomicBool,
+}
+
+impl SharedProducer {
+    fn is_usable(&self) -> bool {
+        !self.is_retired.load(Ordering::Relaxed)
+    }
+}
+
+/// The part of one request in a shared producer. Unless it is settled, no later request gets that
+/// producer, which may still hold a record of this request.
+#[derive(Debug)]
+pub(super) struct ProducerShare {
+    shared: Arc<SharedProducer>,
+    is_settled: bool,
+}
+
+impl ProducerShare {
+    pub(super) fn producer(&self) -> &Producer {
+        &self.shared.producer
+    }
+
+    /// Waits for the delivery of the request's record.
+    pub(super) async fn wait_for<T>(&self, delivery: impl Future<Output = T>) -> T {
+        let mut delivery = pin!(delivery);
+        if let Ok(delivered) = timeout(JOINED_WAIT_MAX, &mut delivery).await {
+            return delivered;
+        }
+        self.shared.overdue.fetch_add(1, Ordering::Relaxed);
+        let delivered = delivery.await;
+        self.shared.overdue.fetch_sub(1, Ordering::Relaxed);
+        delivered
+    }
+
+    /// The record was stored or refused, and the producer holds nothing of it.
+    pub(super) fn settle(mut self) {
+        self.is_settled = true;
+    }
+}
+
+impl Drop for ProducerShare {
+    fn drop(&mut self) {
+        if !self.is_settled {
+            self.shared.is_retired.store(true, Ordering::Relaxed);
+        }
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
