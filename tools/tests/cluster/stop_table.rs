@@ -218,7 +218,7 @@ async fn goes_on(kind: Kind, stop: Stop) {
     assert!(newest.take(kept.try_into().unwrap()).eq((count - kept..count).rev()), "{stored}");
 }
 
-/// The queue holds all records until the stop, so compaction has only the last space for its copies.
+/// The queue holds all records until the stop, so compaction has little space for its copies.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs root"]
 async fn late_worker_ends_the_stop_of_a_compacted_topic() {
