@@ -16,9 +16,9 @@
 mod number;
 mod time;
 
+use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap, HashSet};
-
-use serde_json::Value;
+use std::sync::{Arc, Mutex, PoisonError};
 
 pub use self::number::{DecimalMark, ambiguity};
 pub(crate) use self::number::{read_decimal, split_money};
@@ -27,11 +27,15 @@ pub(crate) use self::time::{
     DURATION_SECONDS_MAX, NANOS_PER_SECOND, TIMESTAMP_SECONDS, TimeUnit, duration_nanos,
     is_below_nanos,
 };
-use crate::error::{DocumentError, short};
+use crate::error::{DocumentError, cause, short};
+use crate::json::quoted;
 use crate::value::Json;
 
 /// The most alternatives of a schema that are tried for a row.
 pub(crate) const ROW_TYPES_MAX: usize = 64;
+
+/// The quotation marks, the colon and the comma of a member of JSON.
+const SIGNS_PER_CELL: usize = 6;
 
 /// Spreadsheets save a truth value in the language of their user.
 const TRUE: [&str; 8] = ["true", "t", "yes", "y", "1", "wahr", "vrai", "verdadero"];
@@ -62,8 +66,38 @@ pub(crate) struct Columns {
     /// The names by their [`folded`] forms; `None` if several names have that form.
     similar: HashMap<String, Option<String>>,
     others: Option<CellColumn>,
+    /// The headings of the latest row. All rows of a table have the same headings.
+    latest: Mutex<Arc<[ResolvedHeading]>>,
 }
 
+/// A heading, and the field that it means in its table.
+struct ResolvedHeading {
+    heading: String,
+    field: String,
+    /// The field as a string of JSON.
+    quoted_field: String,
+    column: Option<CellColumn>,
+}
+
+/// The meaning of a cell.
+pub(crate) enum CellValue<'a> {
+    /// The content of a string.
+    Text(Cow<'a, str>),
+    Json(Cow<'a, str>),
+}
+
+impl CellValue<'_> {
+    const NULL: Self = Self::Json(Cow::Borrowed("null"));
+
+    pub(crate) fn into_json(self) -> String {
+        match self {
+            Self::Text(text) => quoted(&text),
+            Self::Json(json) => json.into_owned(),
+        }
+    }
+}
+
+#[derive(Clone)]
 pub(crate) struct CellColumn {
     pub(crate) kinds: BTreeSet<CellKind>,
     pub(crate) empty: EmptyCell,
@@ -109,7 +143,7 @@ impl Columns {
             let entry = similar.entry(folded(name)).and_modify(|rival| *rival = None);
             entry.or_insert_with(|| Some(name.clone()));
         }
-        Self { named, similar, others }
+        Self { named, similar, others, latest: Mutex::default() }
     }
 
     pub(crate) fn are_similar(first: &str, second: &str) -> bool {
@@ -132,25 +166,55 @@ impl Columns {
         self.column(self.field(heading)).is_some_and(CellColumn::has_numbers)
     }
 
-    /// An object with the members in the order of the cells. A cell without a field stays text.
+    fn resolve(&self, cells: &[[Cow<'_, str>; 2]]) -> Arc<[ResolvedHeading]> {
+        let headings = || cells.iter().map(|[heading, _]| &**heading);
+        let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
+        if !latest.iter().map(|resolved| resolved.heading.as_str()).eq(headings()) {
+            let taken: HashSet<_> = headings().collect();
+            let resolve = |heading| {
+                let field = Some(self.field(heading)).filter(|field| !taken.contains(field));
+                let field = field.unwrap_or(heading);
+                ResolvedHeading {
+                    heading: heading.to_owned(),
+                    field: field.to_owned(),
+                    quoted_field: quoted(field),
+                    column: self.column(field).cloned(),
+                }
+            };
+            *latest = headings().map(resolve).collect();
+        }
+        Arc::clone(&latest)
+    }
+
+    /// An object with the members in the order of the cells, which each follow their heading. A
+    /// cell without a field stays text.
     pub(crate) fn json(
         &self,
-        cells: &[(String, String)],
+        cells: &[[Cow<'_, str>; 2]],
         notation: Notation,
-    ) -> Result<String, String> {
-        let headings: HashSet<_> = cells.iter().map(|(heading, _)| heading.as_str()).collect();
-        let mut members = Vec::new();
-        for (heading, cell) in cells {
-            let field = Some(self.field(heading)).filter(|field| !headings.contains(field));
-            let field = field.unwrap_or(heading);
-            let json = match self.column(field) {
-                Some(column) => column.json(cell, notation),
-                None => Ok(Some(quoted(cell))),
+    ) -> Result<Vec<u8>, String> {
+        let bytes = cells.iter().map(|[heading, cell]| heading.len() + cell.len() + SIGNS_PER_CELL);
+        let mut json = Vec::with_capacity(bytes.sum::<usize>() + 1);
+        json.push(b'{');
+        for (resolved, [_, cell]) in self.resolve(cells).iter().zip(cells) {
+            let value = match &resolved.column {
+                Some(column) => column.value(cell, notation),
+                None => Ok(Some(CellValue::Text(Cow::Borrowed(cell)))),
             };
-            let json = json.map_err(|reason| DocumentError::new(reason).in_member(field))?;
-            members.extend(json.map(|json| format!("{}:{json}", quoted(field))));
+            let in_field = |reason| DocumentError::new(reason).in_member(&resolved.field);
+            let Some(value) = value.map_err(in_field)? else { continue };
+            if json.len() > 1 {
+                json.push(b',');
+            }
+            json.extend_from_slice(resolved.quoted_field.as_bytes());
+            json.push(b':');
+            match value {
+                CellValue::Text(text) => serde_json::to_writer(&mut json, &text).map_err(cause)?,
+                CellValue::Json(text) => json.extend_from_slice(text.as_bytes()),
+            }
         }
-        Ok(format!("{{{}}}", members.join(",")))
+        json.push(b'}');
+        Ok(json)
     }
 }
 
@@ -164,12 +228,16 @@ impl CellColumn {
     }
 
     /// `None` if the field is left out.
-    pub(crate) fn json(&self, cell: &str, notation: Notation) -> Result<Option<String>, String> {
+    pub(crate) fn value<'a>(
+        &self,
+        cell: &'a str,
+        notation: Notation,
+    ) -> Result<Option<CellValue<'a>>, String> {
         let cell = if self.has_text() { cell } else { cell.trim() };
         if cell.is_empty() {
             return match self.empty {
-                EmptyCell::Null => Ok(Some("null".to_owned())),
-                EmptyCell::Text => Ok(Some(quoted(""))),
+                EmptyCell::Null => Ok(Some(CellValue::NULL)),
+                EmptyCell::Text => Ok(Some(CellValue::Text(cell.into()))),
                 EmptyCell::Absent => Ok(None),
                 EmptyCell::Refused => {
                     Err("the cell is empty, but the field needs a value".to_owned())
@@ -178,8 +246,8 @@ impl CellColumn {
         }
         let mut first_reason = None;
         for kind in &self.kinds {
-            match kind.json(cell, notation) {
-                Ok(json) => return Ok(Some(json)),
+            match kind.value(cell, notation) {
+                Ok(value) => return Ok(Some(value)),
                 // A column that takes both integers and times explains the form of its times.
                 Err(reason)
                     if matches!(kind, CellKind::Time(_)) && !DecimalMark::Point.fits(cell) =>
@@ -190,38 +258,37 @@ impl CellColumn {
             }
         }
         if self.empty == EmptyCell::Null && is_one_of(&NULL, cell) {
-            return Ok(Some("null".to_owned()));
+            return Ok(Some(CellValue::NULL));
         }
-        first_reason.map_or_else(|| Ok(Some(quoted(cell))), Err)
+        first_reason.map_or(Ok(Some(CellValue::Text(cell.into()))), Err)
     }
 }
 
 impl CellKind {
-    fn json(self, cell: &str, notation: Notation) -> Result<String, String> {
-        match self {
-            Self::Text | Self::Word => Ok(quoted(cell)),
-            Self::Number => number::number(cell, notation.decimal_mark),
-            Self::Integer => number::integer(cell, notation.decimal_mark),
-            Self::Time(unit) => unit.json(cell, notation.time_reader),
-            Self::TimeText(unit) => unit.count(cell, notation.time_reader).map(|_| quoted(cell)),
-            Self::Money => number::money(cell, notation.decimal_mark),
-            Self::Boolean if is_one_of(&TRUE, cell) => Ok("true".to_owned()),
-            Self::Boolean if is_one_of(&FALSE, cell) => Ok("false".to_owned()),
-            Self::Boolean => Err(expected("true or false", cell)),
+    fn value(self, cell: &str, notation: Notation) -> Result<CellValue<'_>, String> {
+        let Notation { decimal_mark, time_reader } = notation;
+        let text = CellValue::Text(cell.into());
+        Ok(match self {
+            Self::Text | Self::Word => text,
+            Self::Number => CellValue::Json(number::number(cell, decimal_mark)?),
+            Self::Integer => CellValue::Json(number::integer(cell, decimal_mark)?),
+            Self::Time(unit) => CellValue::Json(unit.json(cell, time_reader)?.into()),
+            Self::TimeText(unit) => unit.count(cell, time_reader).map(|_| text)?,
+            Self::Money => CellValue::Text(number::money(cell, decimal_mark)?.into()),
+            Self::Boolean if is_one_of(&TRUE, cell) => CellValue::Json("true".into()),
+            Self::Boolean if is_one_of(&FALSE, cell) => CellValue::Json("false".into()),
+            Self::Boolean => return Err(expected("true or false", cell)),
             Self::Json if cell.starts_with(['[', '{']) => {
-                Json::parse_value(cell).map(|_| cell.to_owned())
+                Json::parse_value(cell)?;
+                CellValue::Json(cell.into())
             }
-            Self::Json => Err(expected("an array or an object in JSON", cell)),
-        }
+            Self::Json => return Err(expected("an array or an object in JSON", cell)),
+        })
     }
 }
 
 fn expected(what: &str, cell: &str) -> String {
     format!("expected {what}, found {:?}", short(cell))
-}
-
-fn quoted(text: &str) -> String {
-    Value::from(text).to_string()
 }
 
 fn is_one_of(words: &[&str], cell: &str) -> bool {

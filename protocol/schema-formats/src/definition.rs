@@ -40,6 +40,12 @@ use crate::protobuf::LinkedSchema;
 use crate::source::{SchemaFormat, SchemaWithReferences};
 use crate::value::Json;
 
+/// Names and nodes take at most about this many times the memory of their text.
+const MEMORY_FACTOR: usize = 64;
+
+/// The full name of a Protobuf type or field is kept in up to this many places.
+const NAME_COPIES: usize = 3;
+
 /// Two spellings of a schema have the same identity. It may differ between releases, so it must
 /// not be stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -93,6 +99,16 @@ impl Definition {
 
     pub const fn format(&self) -> SchemaFormat {
         self.source.format
+    }
+
+    /// An upper estimate of its memory. A short text may have large patterns or long full names.
+    pub fn memory_bytes(&self) -> usize {
+        let beyond_text = match &self.model {
+            Model::Avro(_) => 0,
+            Model::Protobuf(schema) => NAME_COPIES * schema.name_bytes(),
+            Model::Json(schema) => schema.graph_bytes(),
+        };
+        MEMORY_FACTOR * self.source.bytes() + beyond_text
     }
 
     /// Covers the format and the schema's own text, but not the texts that the schema refers to.

@@ -9,9 +9,9 @@ use std::sync::OnceLock;
 
 use crate::avro::{AvroEncoder, AvroSchema};
 use crate::budget::StepBudget;
-use crate::cells::{CellColumn, CellTypes, Columns, DecimalMark, Notation, TimeReader};
+use crate::cells::{CellColumn, CellTypes, CellValue, Columns, DecimalMark, Notation, TimeReader};
 use crate::compiler::on_compiler_thread;
-use crate::error::short;
+use crate::error::{cause, short};
 use crate::framing::{self, PAYLOAD_BYTES_MAX, SchemaId, payload_of};
 use crate::json;
 use crate::json_schema::JsonSchema;
@@ -21,7 +21,7 @@ use crate::protobuf::{ProtobufEncoder, ProtobufSchema};
 use crate::read_back::{self, check_times};
 use crate::source::{SchemaFormat, SchemaWithReferences};
 use crate::times::moved_time;
-use crate::value::Json;
+use crate::value::{Json, string_members};
 
 /// The JSON of a payload is larger than the payload, by its names and by Base64.
 const JSON_BYTES_MAX: usize = 4 * PAYLOAD_BYTES_MAX;
@@ -99,8 +99,8 @@ impl Encoder {
         if !origin.raw_fields.is_empty() || !origin.times.is_empty() {
             let (_, encoded) = self.format.decode(&payload)?;
             origin.check_raw_fields(&encoded)?;
-            let readable =
-                origin.readable.then(|| Json::parse_value(&String::from_utf8_lossy(json)));
+            let text = String::from_utf8_lossy(json);
+            let readable = origin.readable.then(|| Json::parse_value(&text));
             check_times(&origin.times, &encoded.times, readable.transpose()?.as_ref())?;
         }
         Ok(framing::join(id, &payload))
@@ -137,7 +137,8 @@ impl Encoder {
         if text.as_bytes() == json {
             return Ok(Vec::new());
         }
-        let written = Json::parse_value(&String::from_utf8_lossy(json))?;
+        let json = String::from_utf8_lossy(json);
+        let written = Json::parse_value(&json)?;
         let allows_wrappers = is_edited && matches!(self.format, Format::Avro(_));
         Ok(read_back::differences(&written, &Json::parse_value(&text)?, allows_wrappers))
     }
@@ -265,15 +266,17 @@ impl Encoder {
         }
     }
 
-    /// Encodes the cells of a row, each with its heading, as the first alternative that they fit.
+    /// Encodes a row as the first alternative that it fits. The row is a JSON object with the text
+    /// of each cell under its heading.
     pub fn encode_row(
         &self,
         id: SchemaId,
-        cells: &[(String, String)],
+        row: &[u8],
         decimal_mark: Option<DecimalMark>,
     ) -> Result<Vec<u8>, String> {
         let notation = Notation { decimal_mark, time_reader: self.time_reader };
-        let encode = |columns: &Columns| self.encode(id, columns.json(cells, notation)?.as_bytes());
+        let cells = string_members(str::from_utf8(row).map_err(cause)?).map_err(cause)?;
+        let encode = |columns: &Columns| self.encode(id, &columns.json(&cells, notation)?);
         let Some((first, others)) = self.cell_types().rows.split_first() else {
             return Err("a row needs a schema with fields, such as a record".to_owned());
         };
@@ -288,7 +291,8 @@ impl Encoder {
     ) -> Result<Option<String>, String> {
         let notation = Notation { decimal_mark, time_reader: self.time_reader };
         let column = self.cell_types().whole.as_ref().filter(|column| !column.has_text());
-        column.map_or(Ok(None), |column| column.json(cell, notation))
+        let value = column.map_or(Ok(None), |column| column.value(cell, notation))?;
+        Ok(value.map(CellValue::into_json))
     }
 
     /// Whether the cells below this heading may be read as numbers.

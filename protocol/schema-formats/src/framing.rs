@@ -21,6 +21,9 @@ pub const VALUE_SCHEMA_HEADER: &str = "__value_schema_id";
 /// Bounds the time for one key or value, during which its thread does nothing else.
 pub(crate) const PAYLOAD_BYTES_MAX: usize = 1024 * 1024;
 
+/// The first buffer for an encoded payload, which suits most values.
+pub(crate) const PAYLOAD_CAPACITY: usize = 512;
+
 /// No registry has assigned ids from here on, but most random bytes spell such an id.
 const UNLIKELY_ID_MIN: u32 = 1 << 24;
 

@@ -49,6 +49,11 @@ impl JsonSchema {
         Ok(Self { graph, dynamic: is_dynamic.then(|| documents.map(Json::canonical).collect()) })
     }
 
+    /// An upper estimate of the memory of the nodes and the patterns.
+    pub(crate) fn graph_bytes(&self) -> usize {
+        size_of_val(self.graph.nodes.as_slice()) + self.graph.patterns.bytes()
+    }
+
     pub(crate) fn cell_types(&self) -> CellTypes {
         columns::cell_types(&self.graph)
     }

@@ -86,7 +86,8 @@ impl KeptAnnotations {
         if was_json || self.stored.is_empty() || self.stored.ends_with(payload) {
             return Ok(());
         }
-        let value = Json::parse_value(&String::from_utf8_lossy(json))?;
+        let text = String::from_utf8_lossy(json);
+        let value = Json::parse_value(&text)?;
         // For each string that is valid Base64, count its text and its decoded bytes in the new
         // payload, minus those in the old. If one form has gained and the other has lost, the type
         // has changed.

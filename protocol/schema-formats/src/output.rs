@@ -15,8 +15,9 @@
 //! - a Protobuf field with another encoding, or with a type from a missing import, as a number or
 //!   in Base64. A field that the schema lacks is also named by its number.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::fmt::{Display, Write as _};
+use std::ops::Range;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -31,6 +32,9 @@ use crate::times::Times;
 const BYTES_BASE: usize = 64 * 1024;
 const GROWTH_MAX: usize = 256;
 const BYTES_MAX: usize = 8 * 1024 * 1024;
+
+/// The first buffer has this size plus twice that of the payload, which suits most values.
+const CAPACITY_BASE: usize = 128;
 
 /// The most nested objects and arrays. This limit also bounds the recursion of the readers.
 pub(crate) const DEPTH_MAX: usize = 128;
@@ -88,17 +92,32 @@ impl Annotations {
     }
 }
 
+/// The part of an open object or array that is being written.
+enum OpenPart {
+    None,
+    /// The position of the member's quoted name in the text.
+    Member(Range<usize>),
+    Item(usize),
+}
+
+/// An open object or array.
+struct OpenLevel {
+    part: OpenPart,
+    /// The length of the part's path, once the writer's `path` includes the part.
+    path_length: Option<usize>,
+}
+
 /// Writes one line of JSON, and fails at a limit.
 #[derive(Default)]
 pub(crate) struct JsonWriter {
-    text: String,
-    /// Also counts the text that [`Self::detach`] has taken.
-    bytes_written: usize,
+    /// Is UTF-8 between the calls.
+    text: Vec<u8>,
+    /// The text that [`Self::arrange`] has removed still counts towards the limit.
+    bytes_removed: usize,
     bytes_max: usize,
-    /// The path of the value that is being written.
+    levels: Vec<OpenLevel>,
+    /// Few values need their path, so only [`Self::update_path`] writes it.
     path: Path,
-    /// For each open object or array, the length of its path.
-    levels: Vec<usize>,
     annotations: Annotations,
     times: Times,
     form: Form,
@@ -110,7 +129,9 @@ pub(crate) struct JsonWriter {
 impl JsonWriter {
     pub(crate) fn for_payload(payload: &[u8], form: Form) -> Self {
         let bytes_max = payload.len().saturating_mul(GROWTH_MAX).saturating_add(BYTES_BASE);
-        Self { bytes_max: bytes_max.min(BYTES_MAX), form, ..Self::default() }
+        let bytes_max = bytes_max.min(BYTES_MAX);
+        let text = Vec::with_capacity(bytes_max.min(CAPACITY_BASE + 2 * payload.len()));
+        Self { text, bytes_max, form, ..Self::default() }
     }
 
     /// Writes each date or time as `null`, so that only plain numbers remain.
@@ -119,27 +140,43 @@ impl JsonWriter {
     }
 
     pub(crate) fn finish(self) -> (String, Annotations) {
-        (self.text, Annotations { times: self.times.types, ..self.annotations })
+        let text = String::from_utf8(self.text).expect("the writer adds only UTF-8");
+        (text, Annotations { times: self.times.types, ..self.annotations })
     }
 
-    /// Writes text that is JSON already, such as an integer.
-    pub(crate) fn literal(&mut self, json: impl Display) -> Result<(), String> {
-        let start = self.text.len();
-        _ = write!(self.text, "{json}");
-        self.bytes_written += self.text.len() - start;
-        if self.bytes_written > self.bytes_max {
-            return Err(format!("the JSON exceeds {} bytes", self.bytes_max));
+    fn check_size(&self) -> Result<(), String> {
+        #[cold]
+        fn too_large(bytes_max: usize) -> String {
+            format!("the JSON exceeds {bytes_max} bytes")
+        }
+
+        if self.text.len() + self.bytes_removed > self.bytes_max {
+            return Err(too_large(self.bytes_max));
         }
         Ok(())
     }
 
-    pub(crate) fn string(&mut self, text: &str) -> Result<(), String> {
-        self.literal(serde_json::to_string(text).map_err(cause)?)
+    /// Writes text that is JSON already.
+    pub(crate) fn literal(&mut self, json: &str) -> Result<(), String> {
+        self.text.extend_from_slice(json.as_bytes());
+        self.check_size()
+    }
+
+    /// Writes a finite number, a boolean or a string.
+    pub(crate) fn scalar(&mut self, value: impl Serialize) -> Result<(), String> {
+        serde_json::to_writer(&mut self.text, &value).map_err(cause)?;
+        self.check_size()
     }
 
     /// Writes bytes that should be UTF-8 as a string.
     pub(crate) fn text(&mut self, bytes: &[u8]) -> Result<(), String> {
-        self.with_text(bytes, Self::string)
+        if is_plain(bytes) {
+            self.text.push(b'"');
+            self.text.extend_from_slice(bytes);
+            self.text.push(b'"');
+            return self.check_size();
+        }
+        self.with_text(bytes, |output, text| output.scalar(text))
     }
 
     /// Spells each byte that is not UTF-8 as in `M\xfcller`, and then marks the value as raw.
@@ -148,7 +185,7 @@ impl JsonWriter {
         bytes: &[u8],
         write: fn(&mut Self, &str) -> Result<(), String>,
     ) -> Result<(), String> {
-        if let Ok(text) = str::from_utf8(bytes) {
+        if let Ok(text) = simdutf8::basic::from_utf8(bytes) {
             return write(self, text);
         }
         let mut text = String::new();
@@ -162,7 +199,7 @@ impl JsonWriter {
     }
 
     pub(crate) fn bytes(&mut self, bytes: &[u8]) -> Result<(), String> {
-        self.string(&STANDARD.encode(bytes))
+        self.text(STANDARD.encode(bytes).as_bytes())
     }
 
     /// JSON has only finite numbers. The others get the names of Protobuf's JSON.
@@ -172,34 +209,41 @@ impl JsonWriter {
     ) -> Result<(), String> {
         let wide: f64 = number.into();
         if wide.is_finite() {
-            self.literal(serde_json::to_string(&number).map_err(cause)?)
+            self.scalar(number)
         } else if wide.is_nan() {
-            self.string("NaN")
+            self.scalar("NaN")
         } else {
-            self.string(if wide.is_sign_positive() { "Infinity" } else { "-Infinity" })
+            self.scalar(if wide.is_sign_positive() { "Infinity" } else { "-Infinity" })
         }
     }
 
     /// Begins an object or an array.
-    pub(crate) fn open(&mut self, bracket: char) -> Result<(), String> {
+    pub(crate) fn open(&mut self, bracket: &str) -> Result<(), String> {
         if self.levels.len() == DEPTH_MAX {
             return Err(format!("more than {DEPTH_MAX} levels are nested"));
         }
-        self.levels.push(self.path.as_str().len());
+        self.levels.push(OpenLevel { part: OpenPart::None, path_length: None });
         self.literal(bracket)
     }
 
-    pub(crate) fn close(&mut self, bracket: char) -> Result<(), String> {
-        self.path.truncate(self.levels.pop().unwrap_or_default());
+    pub(crate) fn close(&mut self, bracket: &str) -> Result<(), String> {
+        self.levels.pop();
         self.literal(bracket)
     }
 
     /// Begins the next member of the open object.
     pub(crate) fn member(&mut self, name: &str) -> Result<(), String> {
-        self.separate()?;
-        self.path.push_member(name);
-        self.string(name)?;
-        self.literal(':')
+        let start = self.separate();
+        self.scalar(name)?;
+        self.end_name(start)
+    }
+
+    /// The same for a field, whose name was [quoted](crate::json::quoted) with its schema.
+    #[inline]
+    pub(crate) fn field(&mut self, quoted_name: &str) -> Result<(), String> {
+        let start = self.separate();
+        self.text.extend_from_slice(quoted_name.as_bytes());
+        self.end_name(start)
     }
 
     /// The same for the key of a map, whose bytes should be UTF-8.
@@ -207,33 +251,72 @@ impl JsonWriter {
         self.with_text(bytes, Self::member)
     }
 
+    fn end_name(&mut self, start: usize) -> Result<(), String> {
+        self.begin(OpenPart::Member(start..self.text.len()));
+        self.literal(":")
+    }
+
     /// Begins the next item of the open array.
     pub(crate) fn item(&mut self, index: usize) -> Result<(), String> {
-        self.separate()?;
-        self.path.push_item(index);
-        Ok(())
+        self.separate();
+        self.begin(OpenPart::Item(index));
+        self.check_size()
     }
 
-    fn separate(&mut self) -> Result<(), String> {
-        self.path.truncate(self.levels.last().copied().unwrap_or_default());
-        if self.text.ends_with(['{', '[']) { Ok(()) } else { self.literal(',') }
+    /// Returns the position of the next member or item.
+    fn separate(&mut self) -> usize {
+        if !matches!(self.text.last(), Some(b'{' | b'[')) {
+            self.text.push(b',');
+        }
+        self.text.len()
     }
 
-    /// The position for [`Self::detach`].
+    fn begin(&mut self, part: OpenPart) {
+        if let Some(level) = self.levels.last_mut() {
+            *level = OpenLevel { part, path_length: None };
+        }
+    }
+
+    /// The position of the latest member of the open object, for [`Self::arrange`].
+    pub(crate) fn latest_member(&self) -> Range<usize> {
+        let end = self.text.len();
+        match self.levels.last().map(|level| &level.part) {
+            Some(OpenPart::Member(name)) => name.start..end,
+            _ => end..end,
+        }
+    }
+
+    /// The position at which the next text is written.
     pub(crate) const fn position(&self) -> usize {
         self.text.len()
     }
 
-    /// Takes the member that begins at a position out of the open object, for reordering.
-    pub(crate) fn detach(&mut self, position: usize) -> String {
-        self.text.split_off(position)
+    /// Replaces the content of the open object, which begins at `start`, with these of its members.
+    pub(crate) fn arrange(&mut self, start: usize, members: impl Iterator<Item = Range<usize>>) {
+        let content = self.text.split_off(start);
+        for member in members {
+            self.separate();
+            self.text.extend_from_slice(&content[member.start - start..member.end - start]);
+        }
+        self.bytes_removed += start + content.len() - self.text.len();
+        self.begin(OpenPart::None);
     }
 
-    /// Puts a detached member back.
-    pub(crate) fn attach(&mut self, member: &str) -> Result<(), String> {
-        self.separate()?;
-        self.text.push_str(member);
-        Ok(())
+    /// Makes `path` the path of the value that is being written.
+    fn update_path(&mut self) {
+        let included = self.levels.iter().take_while(|level| level.path_length.is_some()).count();
+        let (outer, inner) = self.levels.split_at_mut(included);
+        self.path.truncate(outer.last().and_then(|level| level.path_length).unwrap_or_default());
+        for level in inner {
+            match &level.part {
+                OpenPart::None => {}
+                OpenPart::Member(name) => {
+                    self.path.push_member(&unquoted(&self.text[name.clone()]));
+                }
+                OpenPart::Item(index) => self.path.push_item(*index),
+            }
+            level.path_length = Some(self.path.as_str().len());
+        }
     }
 
     /// Notes the type of the next value, if that is the whole.
@@ -247,6 +330,7 @@ impl JsonWriter {
     pub(crate) fn name_branch(&mut self, name: &str, is_record: bool) {
         let is_whole_record = is_record && self.levels.is_empty();
         if !is_whole_record && self.branch_bytes < BRANCH_BYTES_MAX {
+            self.update_path();
             let path = self.path.as_str().to_owned();
             self.branch_bytes += path.len() + name.len();
             self.annotations.branches.push(Branch { path, type_name: name.to_owned(), is_record });
@@ -260,7 +344,8 @@ impl JsonWriter {
     }
 
     /// Writes the JSON of a date or a time, and notes its logical type.
-    pub(crate) fn time(&mut self, name: &str, json: impl Display) -> Result<(), String> {
+    pub(crate) fn time(&mut self, name: &str, json: &str) -> Result<(), String> {
+        self.update_path();
         self.times.note(self.path.as_str(), name);
         if self.hides_times { self.literal("null") } else { self.literal(json) }
     }
@@ -272,11 +357,32 @@ impl JsonWriter {
     /// Notes that the current value does not fit its type.
     pub(crate) fn mark_raw(&mut self) {
         if self.raw_field_bytes < RAW_FIELD_BYTES_MAX {
+            self.update_path();
             let path = self.path.as_str().to_owned();
             if self.annotations.raw_fields.last() != Some(&path) {
                 self.raw_field_bytes += path.len();
                 self.annotations.raw_fields.push(path);
             }
         }
+    }
+}
+
+/// Whether the bytes are ASCII that needs no escape. Without a branch and without an early end, the
+/// compiler tests many bytes at once.
+fn is_plain(bytes: &[u8]) -> bool {
+    let is_special = |byte: u8| {
+        let is_control_or_not_ascii = byte.cast_signed() < b' '.cast_signed();
+        u8::from(is_control_or_not_ascii) | u8::from(byte == b'"') | u8::from(byte == b'\\')
+    };
+    bytes.iter().fold(0, |found, byte| found | is_special(*byte)) == 0
+}
+
+/// The content of a string that the writer has written.
+fn unquoted(json: &[u8]) -> Cow<'_, str> {
+    let content = &json[1..json.len() - 1];
+    if content.contains(&b'\\') {
+        Cow::Owned(serde_json::from_slice(json).unwrap_or_default())
+    } else {
+        Cow::Borrowed(str::from_utf8(content).unwrap_or_default())
     }
 }

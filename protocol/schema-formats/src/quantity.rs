@@ -137,7 +137,7 @@ pub(crate) fn decimal_json(unscaled: BigInt, scale: i64) -> String {
 }
 
 /// A decimal that is written as a number or in a string.
-pub(crate) fn written_decimal(value: &Json) -> Result<Json, DocumentError> {
+pub(crate) fn written_decimal<'a>(value: &Json<'a>) -> Result<Json<'a>, DocumentError> {
     match value {
         Json::Number(_) => Ok(value.clone()),
         Json::String(text) => read_decimal(text).map_err(DocumentError::new),

@@ -42,7 +42,7 @@ fn find_change(
         (Json::Object(old), Json::Object(new)) => {
             let members = if seeks_added { new } else { old };
             members.keys().find_map(|name| {
-                let error = match (old.get(name), new.get(name)) {
+                let error = match (old.get(&**name), new.get(&**name)) {
                     (Some(old), Some(new)) => find(old, new)?,
                     (None, Some(new)) => {
                         DocumentError::new(format!("the schema adds {}", new.describe()))
@@ -130,9 +130,9 @@ fn find_number(
 }
 
 /// The only member of `written`, unless `read` has that member too.
-fn unwrapped<'a>(written: &'a Json, read: &Json) -> Option<&'a Json> {
+fn unwrapped<'a>(written: &'a Json<'a>, read: &Json) -> Option<&'a Json<'a>> {
     let Json::Object(members) = written else { return None };
     let (name, inner) = members.first_key_value().filter(|_| members.len() == 1)?;
-    let is_member = matches!(read, Json::Object(found) if found.contains_key(name));
+    let is_member = matches!(read, Json::Object(found) if found.contains_key(&**name));
     (!is_member).then_some(inner)
 }

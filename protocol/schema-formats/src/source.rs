@@ -52,7 +52,7 @@ impl fmt::Display for SchemaFormat {
 }
 
 /// The text of a schema, with all schemas that it refers to.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SchemaWithReferences {
     pub format: SchemaFormat,
     pub text: String,
@@ -61,7 +61,7 @@ pub struct SchemaWithReferences {
 }
 
 /// A schema that another schema refers to.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Import {
     /// The name of an Avro type, the path of a Protobuf file, or the URL in a `$ref`.
     pub name: String,

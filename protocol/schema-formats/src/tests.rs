@@ -2,6 +2,8 @@
 
 mod avro;
 mod cells;
+mod cost;
+mod documents;
 mod examples;
 mod forms;
 mod framing;

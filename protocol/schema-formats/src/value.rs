@@ -1,11 +1,15 @@
-//! A JSON document whose numbers keep every digit, which the type of `serde_json` does not.
+//! A JSON document whose numbers keep every digit, which the types of the libraries do not. It
+//! borrows its numbers, and its strings without escapes, from its text.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
+use std::collections::btree_map::Entry;
+use std::fmt::{self, Write as _};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bigdecimal::{BigDecimal, ToPrimitive as _};
+use jiter::{Jiter, JiterError, JiterResult, Peek};
 use serde::de::IgnoredAny;
 
 use crate::budget::{steps_for_bytes, steps_for_digits};
@@ -17,27 +21,44 @@ use crate::output::DEPTH_MAX;
 pub(crate) const DIGITS_MAX: usize = 1300;
 const EXPONENT_MAX: u32 = 400;
 
-pub(crate) type Members = BTreeMap<String, Json>;
+pub(crate) type Members<'a> = BTreeMap<Cow<'a, str>, Json<'a>>;
 
 #[derive(Clone, Debug)]
-pub(crate) enum Json {
+pub(crate) enum Json<'a> {
     Null,
     Bool(bool),
     /// The text of the number.
-    Number(String),
-    String(String),
-    Array(Vec<Json>),
-    Object(Members),
+    Number(Cow<'a, str>),
+    String(Cow<'a, str>),
+    Array(Vec<Self>),
+    Object(Members<'a>),
 }
 
-impl Json {
+impl<'a> Json<'a> {
     /// Of two members with the same name, the last counts, as in the parsers of other registries.
-    pub(crate) fn parse_schema(text: &str) -> Result<Self, String> {
-        Parser { rest: text, allows_duplicates: true }.document()
+    pub(crate) fn parse_schema(text: &'a str) -> Result<Self, String> {
+        TreeBuilder { text, tokens: Jiter::new(text), allows_duplicates: true }.document()
     }
 
-    pub(crate) fn parse_value(text: &str) -> Result<Self, String> {
-        Parser { rest: text, allows_duplicates: false }.document()
+    pub(crate) fn parse_value(text: &'a str) -> Result<Self, String> {
+        TreeBuilder { text, tokens: Jiter::new(text), allows_duplicates: false }.document()
+    }
+
+    pub(crate) fn into_owned(self) -> Json<'static> {
+        let owned = |text: Cow<'_, str>| Cow::<'static, str>::Owned(text.into_owned());
+        match self {
+            Self::Null => Json::Null,
+            Self::Bool(flag) => Json::Bool(flag),
+            Self::Number(text) => Json::Number(owned(text)),
+            Self::String(text) => Json::String(owned(text)),
+            Self::Array(items) => Json::Array(items.into_iter().map(Self::into_owned).collect()),
+            Self::Object(members) => Json::Object(
+                members
+                    .into_iter()
+                    .map(|(name, value)| (owned(name), value.into_owned()))
+                    .collect(),
+            ),
+        }
     }
 
     pub(crate) fn as_str(&self) -> Option<&str> {
@@ -56,7 +77,7 @@ impl Json {
         if let Self::Array(items) = self { Ok(items) } else { Err(self.is_not("an array")) }
     }
 
-    pub(crate) fn object(&self) -> Result<&Members, DocumentError> {
+    pub(crate) fn object(&self) -> Result<&Members<'a>, DocumentError> {
         if let Self::Object(members) = self { Ok(members) } else { Err(self.is_not("an object")) }
     }
 
@@ -76,7 +97,7 @@ impl Json {
     pub(crate) fn float<T: std::str::FromStr + Into<f64> + Copy>(&self) -> Option<T> {
         match self {
             Self::Number(text) => text.parse().ok().filter(|it: &T| (*it).into().is_finite()),
-            Self::String(name) if matches!(name.as_str(), "NaN" | "Infinity" | "-Infinity") => {
+            Self::String(name) if matches!(&**name, "NaN" | "Infinity" | "-Infinity") => {
                 name.parse().ok()
             }
             _ => None,
@@ -102,7 +123,8 @@ impl Json {
 
     /// The steps for reading all of this value.
     pub(crate) fn steps(&self) -> usize {
-        let member = |(name, value): (&String, &Self)| steps_for_bytes(name.len()) + value.steps();
+        let member =
+            |(name, value): (&Cow<'_, str>, &Self)| steps_for_bytes(name.len()) + value.steps();
         match self {
             Self::Array(items) => 1 + items.iter().map(Self::steps).sum::<usize>(),
             Self::Object(members) => 1 + members.iter().map(member).sum::<usize>(),
@@ -128,10 +150,10 @@ impl Json {
     /// JSON without white space, with the members of each object sorted.
     pub(crate) fn sorted(&self) -> String {
         let member =
-            |(name, value): (&String, &Self)| format!("{}:{}", quoted(name), value.sorted());
+            |(name, value): (&Cow<'_, str>, &Self)| format!("{}:{}", quoted(name), value.sorted());
         match self {
             Self::Null | Self::Bool(_) => self.describe(),
-            Self::Number(text) => text.clone(),
+            Self::Number(text) => (**text).to_owned(),
             Self::String(text) => quoted(text),
             Self::Array(items) => {
                 format!("[{}]", items.iter().map(Self::sorted).collect::<Vec<_>>().join(","))
@@ -178,84 +200,117 @@ impl Json {
     }
 }
 
-/// Splits a text whose syntax `serde_json` has checked.
-struct Parser<'a> {
-    rest: &'a str,
+/// The names and values of an object that has only strings, in the order of the text.
+pub(crate) fn string_members(text: &str) -> JiterResult<Vec<[Cow<'_, str>; 2]>> {
+    let mut tokens = Jiter::new(text);
+    let mut members = Vec::new();
+    let mut next = tokens.next_object()?.map(|name| borrowed_from(text, name));
+    while let Some(name) = next {
+        members.push([name, borrowed_from(text, tokens.next_str()?)]);
+        next = tokens.next_key()?.map(|name| borrowed_from(text, name));
+    }
+    tokens.finish().and(Ok(members))
+}
+
+/// A string with escapes is not a part of the text, but of the parser's buffer.
+fn borrowed_from<'a>(text: &'a str, string: &str) -> Cow<'a, str> {
+    text.substr_range(string).map_or_else(|| string.to_owned().into(), |range| text[range].into())
+}
+
+/// Builds a document from the tokens of `jiter`, which shows the text of each number.
+///
+/// Its errors assume a valid syntax. [`Self::document`] checks that only after an error.
+struct TreeBuilder<'a> {
+    text: &'a str,
+    tokens: Jiter<'a>,
     allows_duplicates: bool,
 }
 
-impl Parser<'_> {
-    fn document(mut self) -> Result<Json, String> {
-        serde_json::from_str::<IgnoredAny>(self.rest)
-            .map_err(|error| format!("expected JSON: {}", cause(error)))?;
-        Ok(self.value(0)?)
+impl<'a> TreeBuilder<'a> {
+    fn document(mut self) -> Result<Json<'a>, String> {
+        let value = self.next_value(0);
+        let value = value.and_then(|value| self.tokens.finish().map_err(invalid).and(Ok(value)));
+        // All other messages about the syntax of JSON come from `serde_json`, too.
+        value.map_err(|error| match serde_json::from_str::<IgnoredAny>(self.text) {
+            Ok(_) => error.into(),
+            Err(error) => format!("expected JSON: {}", cause(error)),
+        })
     }
 
-    fn value(&mut self, depth: usize) -> Result<Json, DocumentError> {
-        if self.take('[') {
-            let mut items = Vec::new();
-            while !self.is_at_end(']', depth)? {
-                items.push(self.value(depth + 1).map_err(|it| it.in_item(items.len()))?);
+    fn next_value(&mut self, depth: usize) -> Result<Json<'a>, DocumentError> {
+        let first = self.tokens.peek().map_err(invalid)?;
+        self.value(first, depth)
+    }
+
+    fn value(&mut self, first: Peek, depth: usize) -> Result<Json<'a>, DocumentError> {
+        match first {
+            Peek::Array | Peek::Object if depth == DEPTH_MAX => {
+                Err(DocumentError::new(format!("more than {DEPTH_MAX} levels are nested")))
             }
-            Ok(Json::Array(items))
-        } else if self.take('{') {
-            let mut members = Members::new();
-            while !self.is_at_end('}', depth)? {
-                let name = self.string()?;
-                if !self.allows_duplicates && members.contains_key(&name) {
-                    return Err(DocumentError::new("the member occurs twice").in_member(&name));
-                }
-                let value = self.value(depth + 1).map_err(|it| it.in_member(&name))?;
-                members.insert(name, value);
+            Peek::Array => self.items(depth + 1).map(Json::Array),
+            Peek::Object => self.members(depth + 1).map(Json::Object),
+            Peek::String => {
+                let string = self.tokens.known_str().map_err(invalid_string)?;
+                Ok(Json::String(borrowed_from(self.text, string)))
             }
-            Ok(Json::Object(members))
-        } else if self.rest.starts_with('"') {
-            self.string().map(Json::String)
-        } else {
-            self.literal()
+            Peek::Null => self.tokens.known_null().map(|()| Json::Null).map_err(invalid),
+            Peek::True | Peek::False => {
+                self.tokens.known_bool(first).map(Json::Bool).map_err(invalid)
+            }
+            _ => self.number(first),
         }
     }
 
-    fn is_at_end(&mut self, bracket: char, depth: usize) -> Result<bool, DocumentError> {
-        if depth == DEPTH_MAX {
-            return Err(DocumentError::new(format!("more than {DEPTH_MAX} levels are nested")));
+    fn items(&mut self, depth: usize) -> Result<Vec<Json<'a>>, DocumentError> {
+        let mut items = Vec::new();
+        let mut next = self.tokens.known_array().map_err(invalid)?;
+        while let Some(first) = next {
+            items.push(self.value(first, depth).map_err(|error| error.in_item(items.len()))?);
+            next = self.tokens.array_step().map_err(invalid)?;
         }
-        Ok(self.take(bracket))
+        Ok(items)
     }
 
-    /// Skips separators, and then the bracket if it is next.
-    fn take(&mut self, bracket: char) -> bool {
-        self.rest = self.rest.trim_start_matches([' ', '\t', '\n', '\r', ',', ':']);
-        self.rest.strip_prefix(bracket).inspect(|rest| self.rest = rest).is_some()
-    }
-
-    fn string(&mut self) -> Result<String, DocumentError> {
-        let mut strings = serde_json::Deserializer::from_str(self.rest).into_iter::<String>();
-        let string = strings.next().and_then(Result::ok);
-        self.rest = &self.rest[strings.byte_offset()..];
-        string.ok_or_else(|| DocumentError::new("a string has half of a surrogate pair"))
-    }
-
-    fn literal(&mut self) -> Result<Json, DocumentError> {
-        let end = self.rest.find([' ', '\t', '\n', '\r', ',', ']', '}']);
-        let (word, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
-        self.rest = rest;
-        match word {
-            "null" => return Ok(Json::Null),
-            "true" | "false" => return Ok(Json::Bool(word == "true")),
-            _ => {}
+    fn members(&mut self, depth: usize) -> Result<Members<'a>, DocumentError> {
+        let text = self.text;
+        let mut members = Members::new();
+        let mut next = self.tokens.known_object().map_err(invalid_string)?;
+        while let Some(name) = next {
+            let entry = members.entry(borrowed_from(text, name));
+            if !self.allows_duplicates && matches!(entry, Entry::Occupied(_)) {
+                return Err(DocumentError::new("the member occurs twice").in_member(entry.key()));
+            }
+            let value = self.next_value(depth).map_err(|error| error.in_member(entry.key()))?;
+            entry.insert_entry(value);
+            next = self.tokens.next_key().map_err(invalid_string)?;
         }
-        let is_in_range =
-            exponent(word).is_some_and(|exponent| exponent.unsigned_abs() <= EXPONENT_MAX);
-        if word.len() > DIGITS_MAX || !is_in_range {
-            return Err(DocumentError::new(format!(
+        Ok(members)
+    }
+
+    fn number(&mut self, first: Peek) -> Result<Json<'a>, DocumentError> {
+        let start = self.tokens.current_index();
+        let length = self.tokens.known_number_bytes(first).ok().map(<[u8]>::len);
+        let length = length.filter(|length| *length <= DIGITS_MAX);
+        let number = length.and_then(|length| self.text.get(start..start + length));
+        let is_in_range = |exponent: i32| exponent.unsigned_abs() <= EXPONENT_MAX;
+        match number.filter(|number| exponent(number).is_some_and(is_in_range)) {
+            Some(number) => Ok(Json::Number(number.into())),
+            None => Err(DocumentError::new(format!(
                 "a number has more than {DIGITS_MAX} digits, or an exponent beyond {EXPONENT_MAX}"
-            )));
+            ))),
         }
-        Ok(Json::Number(word.to_owned()))
     }
 }
 
+fn invalid(error: impl fmt::Display) -> DocumentError {
+    DocumentError::new(cause(error))
+}
+
+fn invalid_string(_: JiterError) -> DocumentError {
+    DocumentError::new("a string has half of a surrogate pair")
+}
+
 fn exponent(number: &str) -> Option<i32> {
-    number.split_once(['e', 'E']).map_or(Some(0), |(_, exponent)| exponent.parse().ok())
+    let letter = number.bytes().position(|byte| matches!(byte, b'e' | b'E'));
+    letter.map_or(Some(0), |letter| number[letter + 1..].parse().ok())
 }

@@ -9,12 +9,14 @@ pub(super) struct AvroInput<'a>(pub(super) &'a [u8]);
 
 impl<'a> AvroInput<'a> {
     /// Reads an `int` or a `long`: a zigzag varint.
+    #[inline]
     pub(super) fn long(&mut self) -> Result<i64, String> {
         let zigzag = decode_varint(&mut self.0).map_err(|_| "a number is truncated or too long")?;
         Ok((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed())
     }
 
     /// Reads a length, and that many bytes.
+    #[inline]
     pub(super) fn bytes(&mut self) -> Result<&'a [u8], String> {
         let length = self.long()?;
         self.fixed(usize::try_from(length).map_err(|_| format!("a length is {length}"))?)

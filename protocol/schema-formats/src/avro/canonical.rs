@@ -42,10 +42,10 @@ impl Rewriter<'_> {
         match schema {
             Json::String(name) => {
                 let full_name = qualify(name, namespace).map_err(DocumentError::new)?;
-                if !PRIMITIVES.contains(&name.as_str()) && self.layout.defines(&full_name) {
-                    *name = full_name;
+                if !PRIMITIVES.contains(&&**name) && self.layout.defines(&full_name) {
+                    *name = full_name.into();
                 }
-                Ok(name.clone())
+                Ok((**name).to_owned())
             }
             Json::Array(branches) => self.union(branches, namespace),
             Json::Object(members) => {
@@ -109,7 +109,7 @@ impl Rewriter<'_> {
         if PRIMITIVES.contains(&full_name.as_str()) || !self.defined.insert(full_name.clone()) {
             return Err(DocumentError::new(format!("the type {full_name} is defined already")));
         }
-        members.insert("name".to_owned(), Json::String(full_name.clone()));
+        members.insert("name".into(), Json::String(full_name.clone().into()));
         rewrite_common(members, namespace)?;
         match kind {
             "enum" => check_symbols(members)?,
@@ -153,10 +153,10 @@ fn rewrite_common(members: &mut Members, namespace: &str) -> Result<(), Document
     let Some(aliases) = members.remove("aliases") else { return Ok(()) };
     let full_name = |alias: &Json| qualify(alias.string()?, namespace).map_err(DocumentError::new);
     let aliases = aliases.array().and_then(|aliases| aliases.iter().map(full_name).collect());
-    let aliases: BTreeSet<_> = aliases.map_err(|error| error.in_member("aliases"))?;
+    let aliases: BTreeSet<String> = aliases.map_err(|error| error.in_member("aliases"))?;
     if !aliases.is_empty() {
-        let aliases = aliases.into_iter().map(Json::String).collect();
-        members.insert("aliases".to_owned(), Json::Array(aliases));
+        let aliases = aliases.into_iter().map(|alias| Json::String(alias.into())).collect();
+        members.insert("aliases".into(), Json::Array(aliases));
     }
     Ok(())
 }
@@ -169,7 +169,7 @@ fn check_symbols(members: &Members) -> Result<(), DocumentError> {
         checked.map_err(|error| error.in_item(index).in_member("symbols"))?;
     }
     match members.get("default") {
-        Some(default @ Json::String(symbol)) if !names.contains(symbol) => {
+        Some(default @ Json::String(symbol)) if !names.contains(&**symbol) => {
             Err(default.is_not("one of the symbols").in_member("default"))
         }
         _ => Ok(()),

@@ -8,11 +8,11 @@ use crate::value::Json;
 /// The arrays and objects of an edited value whose items have kept their positions. They are known
 /// by their addresses, because paths can be long.
 #[derive(Default)]
-pub(super) struct Unmoved(HashSet<*const Json>);
+pub(super) struct Unmoved(HashSet<usize>);
 
 impl Unmoved {
     pub(super) fn contains(&self, value: &Json) -> bool {
-        self.0.contains(&ptr::from_ref(value))
+        self.0.contains(&ptr::from_ref(value).addr())
     }
 
     pub(super) fn compare(&mut self, original: &Json, edited: &Json) {
@@ -21,13 +21,13 @@ impl Unmoved {
                 (old.iter().zip(new).collect(), old.len().max(new.len()))
             }
             (Json::Object(old), Json::Object(new)) => {
-                let pairs = old.iter().filter_map(|(name, item)| Some((item, new.get(name)?)));
+                let pairs = old.iter().filter_map(|(name, item)| Some((item, new.get(&**name)?)));
                 (pairs.collect(), old.len().max(new.len()))
             }
             _ => return,
         };
         if pairs.len() == count && is_edited_in_place(&pairs) {
-            self.0.insert(ptr::from_ref(edited));
+            self.0.insert(ptr::from_ref(edited).addr());
         }
         for (old, new) in pairs {
             self.compare(old, new);

@@ -77,11 +77,11 @@ impl AvroEncoder {
         Ok(writer.finish())
     }
 
-    fn original(&self, origin: &KeptAnnotations) -> Option<Json> {
+    fn original(&self, origin: &KeptAnnotations) -> Option<Json<'static>> {
         let payload = payload_of(&origin.stored);
         let mut output = JsonWriter::for_payload(payload, origin.form());
         self.0.decode(payload, &mut output).ok()?;
-        Json::parse_value(&output.finish().0).ok()
+        Json::parse_value(&output.finish().0).ok().map(Json::into_owned)
     }
 
     pub(crate) fn example(&self, type_name: Option<&str>) -> Option<String> {

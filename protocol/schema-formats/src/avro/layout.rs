@@ -4,7 +4,7 @@
 //! Defaults, aliases, docs and the spelling of names are not checked here: registries hold schemas
 //! that break those rules, and their records are sound.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Index;
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::value::Json;
 const NAME_BYTES_MAX: usize = 1024;
 
 /// The position of a type in its [`AvroLayout`]. Types refer to each other in cycles.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct TypeId(usize);
 
 /// Clones are cheap, because each use of a name is a clone of the named type.
@@ -103,9 +103,11 @@ pub(super) struct AvroRecord {
 
 pub(super) struct AvroField {
     pub(super) name: String,
+    /// The name as a string of JSON.
+    pub(super) quoted_name: String,
     pub(super) aliases: Vec<String>,
     pub(super) kind: TypeId,
-    pub(super) default: Option<Json>,
+    pub(super) default: Option<Json<'static>>,
 }
 
 pub(super) struct AvroLayout {
@@ -113,7 +115,7 @@ pub(super) struct AvroLayout {
     types: Vec<Type>,
     names: HashMap<String, TypeId>,
     /// The integers that stand for dates and times.
-    pub(super) times: HashMap<TypeId, TimeType>,
+    pub(super) times: BTreeMap<TypeId, TimeType>,
     /// The strings that stand for UUIDs.
     pub(super) uuids: HashSet<TypeId>,
 }
@@ -222,7 +224,7 @@ struct Parser {
     /// The latest definition of each full name.
     names: HashMap<String, TypeId>,
     unresolved: Vec<NameUse>,
-    times: HashMap<TypeId, TimeType>,
+    times: BTreeMap<TypeId, TimeType>,
     uuids: HashSet<TypeId>,
 }
 
@@ -333,9 +335,15 @@ impl Parser {
     fn field(&mut self, name: &str, field: &Value, namespace: &str) -> Result<AvroField, String> {
         let kind = self.schema(&field["type"], namespace);
         let kind = kind.map_err(|error| format!("field {}: {error}", short(name)))?;
-        let default =
-            field.get("default").and_then(|default| Json::parse_schema(&default.to_string()).ok());
-        Ok(AvroField { name: name.to_owned(), aliases: aliases(field), kind, default })
+        let default = field.get("default").map(Value::to_string);
+        let default = default.and_then(|text| Json::parse_schema(&text).ok().map(Json::into_owned));
+        Ok(AvroField {
+            name: name.to_owned(),
+            quoted_name: json::quoted(name),
+            aliases: aliases(field),
+            kind,
+            default,
+        })
     }
 
     fn add(&mut self, added: Type) -> TypeId {

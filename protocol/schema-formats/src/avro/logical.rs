@@ -88,9 +88,9 @@ impl Logical {
     pub(super) fn write(self, bytes: &[u8], output: &mut JsonWriter) -> Result<(), String> {
         if let Some(json) = self.json(bytes) {
             if self.is_decimal() && output.begin_quantity() == Form::Comparable {
-                return output.literal(Quantity::new(QuantityKind::Decimal, json).json());
+                return output.literal(&Quantity::new(QuantityKind::Decimal, json).json());
             }
-            return output.literal(json);
+            return output.literal(&json);
         }
         if !matches!(self, Self::None) {
             output.mark_raw();

@@ -3,7 +3,7 @@
 //! A value that does not fit its type is written raw. Only a fault that hides the start of the next
 //! value, such as a wrong length, is an error.
 
-use std::collections::BTreeMap;
+use core::fmt::NumBuffer;
 
 use super::binary::AvroInput;
 use super::layout::{AvroLayout, AvroRecord, Type, TypeId};
@@ -23,7 +23,7 @@ impl AvroReader<'_> {
         match &layout[id] {
             Type::Null => self.output.literal("null"),
             Type::Boolean => match self.input.array()? {
-                [byte @ (0 | 1)] => self.output.literal(byte == 1),
+                [byte @ (0 | 1)] => self.output.scalar(byte == 1),
                 [other] => self.raw_number(other.into()),
             },
             Type::Int | Type::Long => self.integer(id),
@@ -35,7 +35,7 @@ impl AvroReader<'_> {
             Type::Enum(declared) => {
                 let index = self.input.long()?;
                 match choose(&declared.symbols, index) {
-                    Some(symbol) => self.output.string(symbol),
+                    Some(symbol) => self.output.text(symbol.as_bytes()),
                     None => self.raw_number(index),
                 }
             }
@@ -48,7 +48,7 @@ impl AvroReader<'_> {
 
     fn integer(&mut self, id: TypeId) -> Result<(), String> {
         let number = self.input.long()?;
-        let Some(time) = self.layout.times.get(&id) else { return self.output.literal(number) };
+        let Some(time) = self.layout.times.get(&id) else { return self.output.scalar(number) };
         let json = match self.output.begin_quantity() {
             Form::Readable if !time.is_beside_string => {
                 time.unit.print(number.into()).map(|text| quoted(&text))
@@ -57,14 +57,14 @@ impl AvroReader<'_> {
             Form::Comparable => Some(Quantity::time(time.unit, number.into()).json()),
         };
         match json {
-            Some(json) => self.output.time(time.name, json),
-            None => self.output.time(time.name, number),
+            Some(json) => self.output.time(time.name, &json),
+            None => self.output.time(time.name, number.format_into(&mut NumBuffer::new())),
         }
     }
 
     fn raw_number(&mut self, number: i64) -> Result<(), String> {
         self.output.mark_raw();
-        self.output.literal(number)
+        self.output.scalar(number)
     }
 
     fn union(&mut self, branches: &[TypeId]) -> Result<(), String> {
@@ -82,17 +82,17 @@ impl AvroReader<'_> {
 
     fn record(&mut self, record: &AvroRecord) -> Result<(), String> {
         self.output.name_type(&record.name.full);
-        self.output.open('{')?;
+        self.output.open("{")?;
         for field in &record.fields {
-            self.output.member(&field.name)?;
+            self.output.field(&field.quoted_name)?;
             self.value(field.kind)?;
         }
-        self.output.close('}')
+        self.output.close("}")
     }
 
     /// A few bytes can announce billions of nulls; the limit of the output ends that loop.
     fn array(&mut self, items: TypeId) -> Result<(), String> {
-        self.output.open('[')?;
+        self.output.open("[")?;
         let mut index = 0;
         while let Some(count) = self.input.block()? {
             for _ in 0..count {
@@ -101,24 +101,30 @@ impl AvroReader<'_> {
                 index += 1;
             }
         }
-        self.output.close(']')
+        self.output.close("]")
     }
 
     /// Sorts the entries, so that equal maps have equal text.
     fn map(&mut self, values: TypeId) -> Result<(), String> {
-        self.output.open('{')?;
+        self.output.open("{")?;
         let start = self.output.position();
-        let mut members = BTreeMap::new();
+        let mut members = Vec::new();
         while let Some(count) = self.input.block()? {
             for _ in 0..count {
                 let key = self.input.bytes()?;
                 self.output.key(key)?;
                 self.value(values)?;
-                members.insert(key, self.output.detach(start));
+                members.push((key, self.output.latest_member()));
             }
         }
-        members.values().try_for_each(|member| self.output.attach(member))?;
-        self.output.close('}')
+        if !members.is_sorted_by(|(key, _), (next_key, _)| key < next_key) {
+            // Of the entries with one key, the last counts.
+            members.reverse();
+            members.sort_by_key(|(key, _)| *key);
+            members.dedup_by_key(|(key, _)| *key);
+            self.output.arrange(start, members.into_iter().map(|(_, member)| member));
+        }
+        self.output.close("}")
     }
 }
 

@@ -85,7 +85,9 @@ fn check_default(
         (Type::Long, Json::Number(text)) => text.parse::<i64>().is_ok(),
         (Type::Float | Type::Double, _) => value.float::<f64>().is_some(),
         (Type::Fixed(fixed), Json::String(text)) => text.chars().count() == fixed.size,
-        (Type::Enum(declared), Json::String(symbol)) => declared.symbols.contains(symbol),
+        (Type::Enum(declared), Json::String(symbol)) => {
+            declared.symbols.iter().any(|it| it == symbol)
+        }
         (Type::Union(branches), _) => branches.iter().any(|branch| check(*branch, value).is_ok()),
         (Type::Array(kind), Json::Array(items)) => {
             let mut items = items.iter().enumerate();
@@ -99,7 +101,7 @@ fn check_default(
         }
         (Type::Record(record), Json::Object(members)) => {
             return record.fields.iter().try_for_each(|field| {
-                let checked = match (members.get(&field.name), &field.default) {
+                let checked = match (members.get(field.name.as_str()), &field.default) {
                     (Some(part), _) => check(field.kind, part),
                     (None, Some(_)) => Ok(()),
                     (None, None) => Err(DocumentError::new("the field is missing")),

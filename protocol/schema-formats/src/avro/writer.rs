@@ -21,7 +21,7 @@ use super::logical::Logical;
 use crate::budget::StepBudget;
 use crate::cells::TimeReader;
 use crate::error::{DocumentError, list, short};
-use crate::framing::PAYLOAD_BYTES_MAX;
+use crate::framing::{PAYLOAD_BYTES_MAX, PAYLOAD_CAPACITY};
 use crate::output::DEPTH_MAX;
 use crate::path::Path;
 use crate::value::{Json, Members};
@@ -70,7 +70,7 @@ impl<'a> AvroWriter<'a> {
         Self {
             layout,
             budget,
-            bytes: Vec::new(),
+            bytes: Vec::with_capacity(PAYLOAD_CAPACITY),
             depth: 0,
             is_in_default: false,
             printed: None,
@@ -243,7 +243,7 @@ impl<'a> AvroWriter<'a> {
         let is_printed = time.unit.print(count).is_some_and(|printed| printed == text);
         let needed = if is_printed { Conversions::Printed } else { Conversions::All };
         self.check_conversion(needed, value)?;
-        self.scalar(kind, &Json::Number(count.to_string()))
+        self.scalar(kind, &Json::Number(count.to_string().into()))
             .map_err(|_| value.is_not(format!("a time within the range of a {}", time.name)))
     }
 
@@ -340,12 +340,14 @@ impl<'a> AvroWriter<'a> {
 
     fn record(&mut self, record: &AvroRecord, members: &Members) -> Result<(), DocumentError> {
         self.budget.spend(record.fields.len() / 4);
-        let known = record.fields.iter().filter(|field| members.contains_key(&field.name)).count();
+        let values = record.fields.iter().map(|field| members.get(field.name.as_str()));
+        let values: Vec<_> = values.collect();
+        let known = values.iter().flatten().count();
         if known < members.len() && !self.is_in_default {
             return Err(unknown_member(record, members));
         }
-        for field in &record.fields {
-            let written = match (members.get(&field.name), &field.default) {
+        for (field, value) in record.fields.iter().zip(values) {
+            let written = match (value, &field.default) {
                 (Some(value), _) => {
                     self.part(field.kind, value, |path| path.push_member(&field.name))
                 }
@@ -390,12 +392,14 @@ impl<'a> AvroWriter<'a> {
         let layout = self.layout;
         let mut deepest = None;
         let mut rough = None;
+        let has_choice = self.has_choice(branches);
         for (index, branch) in branches.iter().enumerate() {
             if !self.budget.spend(1) {
                 break;
             }
             let kind = &layout[*branch];
-            if is_rounded(kind, value) {
+            // The only type besides `null` takes the value even if it rounds.
+            if has_choice && is_rounded(kind, value) {
                 // A `double` rounds less, so it replaces an earlier candidate; a `float` does not.
                 rough = rough.filter(|_| matches!(kind, Type::Float)).or(Some(index));
             } else if matches!(kind, Type::Null) == matches!(value, Json::Null) {
@@ -487,11 +491,11 @@ impl<'a> AvroWriter<'a> {
 fn wrapper<'a>(
     layout: &AvroLayout,
     branches: &[TypeId],
-    value: &'a Json,
-) -> Option<(usize, &'a str, &'a Json)> {
+    value: &'a Json<'a>,
+) -> Option<(usize, &'a str, &'a Json<'a>)> {
     let Json::Object(members) = value else { return None };
     let (name, inner) = members.first_key_value().filter(|_| members.len() == 1)?;
-    Some((layout.find_branch(branches, name)?, name.as_str(), inner))
+    Some((layout.find_branch(branches, name)?, &**name, inner))
 }
 
 /// The position of the type with this name or alias, or else of the next wider number.
@@ -522,9 +526,10 @@ fn has_alias(kind: &Type, full_name: &str) -> bool {
 }
 
 fn unknown_member(record: &AvroRecord, members: &Members) -> DocumentError {
-    let names = || record.fields.iter().map(|field| &field.name);
+    let names = || record.fields.iter().map(|field| field.name.as_str());
     let known: HashSet<_> = names().collect();
-    let unknown = members.keys().find(|name| !known.contains(name)).map_or("", String::as_str);
+    let unknown =
+        members.keys().map(|name| &**name).find(|name| !known.contains(name)).unwrap_or("");
     let reason = format!("{} has no such field; it has {}", record.name.full, list(names()));
     DocumentError::new(reason).in_member(unknown)
 }

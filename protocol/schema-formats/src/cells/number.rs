@@ -1,9 +1,11 @@
 //! Numbers as spreadsheets save them: with either decimal mark, and with grouped digits.
 
+use std::borrow::Cow;
 use std::str::FromStr;
 
-use super::{expected, quoted};
+use super::expected;
 use crate::error::short;
+use crate::json::quoted;
 use crate::value::Json;
 
 /// Beside the point or the comma, these signs group digits.
@@ -37,6 +39,9 @@ impl FromStr for DecimalMark {
 
 /// The explanation for a cell such as `1,234`, whose value depends on the decimal mark.
 pub fn ambiguity(cell: &str) -> Option<String> {
+    if !cell.bytes().any(|byte| matches!(byte, b'.' | b',')) {
+        return None;
+    }
     let cell = cell.trim();
     let with_comma = read(cell, DecimalMark::Comma)?;
     let with_point = read(cell, DecimalMark::Point).filter(|number| *number != with_comma)?;
@@ -46,9 +51,9 @@ pub fn ambiguity(cell: &str) -> Option<String> {
     ))
 }
 
-pub(super) fn number(cell: &str, mark: Option<DecimalMark>) -> Result<String, String> {
+pub(super) fn number(cell: &str, mark: Option<DecimalMark>) -> Result<Cow<'_, str>, String> {
     if matches!(cell, "NaN" | "Infinity" | "-Infinity") {
-        return Ok(quoted(cell));
+        return Ok(quoted(cell).into());
     }
     if mark.is_none()
         && cell.contains(',')
@@ -64,7 +69,7 @@ pub(super) fn number(cell: &str, mark: Option<DecimalMark>) -> Result<String, St
     read_any(cell, mark).ok_or_else(|| expected(what, cell))
 }
 
-pub(super) fn integer(cell: &str, mark: Option<DecimalMark>) -> Result<String, String> {
+pub(super) fn integer(cell: &str, mark: Option<DecimalMark>) -> Result<Cow<'_, str>, String> {
     if mark.is_none()
         && let Some(reason) = ambiguity(cell)
     {
@@ -75,12 +80,12 @@ pub(super) fn integer(cell: &str, mark: Option<DecimalMark>) -> Result<String, S
     if number.contains('e') {
         return Err(refusal() + ", which may have lost digits; save the column with all its digits");
     }
-    let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
-    fraction.bytes().all(|digit| digit == b'0').then(|| whole.to_owned()).ok_or_else(refusal)
+    let Some((whole, fraction)) = number.split_once('.') else { return Ok(number) };
+    fraction.bytes().all(|digit| digit == b'0').then(|| whole.to_owned().into()).ok_or_else(refusal)
 }
 
 /// The number in a string of JSON or in a condition, for which no option names the decimal mark.
-pub(crate) fn read_decimal(text: &str) -> Result<Json, String> {
+pub(crate) fn read_decimal(text: &str) -> Result<Json<'static>, String> {
     let text = text.trim();
     if text.contains(',') && ambiguity(text).is_some() {
         return Err(format!(
@@ -88,7 +93,8 @@ pub(crate) fn read_decimal(text: &str) -> Result<Json, String> {
             short(text)
         ));
     }
-    Json::parse_value(&read_any(text, None).ok_or_else(|| expected("a number", text))?)
+    let number = read_any(text, None).ok_or_else(|| expected("a number", text))?;
+    Json::parse_value(&number).map(Json::into_owned)
 }
 
 /// The amount and the currency of `12.50 EUR` or `EUR 12.50`.
@@ -106,11 +112,11 @@ pub(super) fn money(cell: &str, mark: Option<DecimalMark>) -> Result<String, Str
         split_money(cell).ok_or_else(|| expected("money such as 12.50 EUR", cell))?;
     match ambiguity(amount) {
         Some(reason) if mark.is_none() => Err(reason),
-        _ => Ok(quoted(&format!("{} {currency}", number(amount.trim(), mark)?))),
+        _ => Ok(format!("{} {currency}", number(amount.trim(), mark)?)),
     }
 }
 
-fn read_any(cell: &str, mark: Option<DecimalMark>) -> Option<String> {
+fn read_any(cell: &str, mark: Option<DecimalMark>) -> Option<Cow<'_, str>> {
     match mark {
         Some(mark) => read(cell, mark),
         None => read(cell, DecimalMark::Point).or_else(|| read(cell, DecimalMark::Comma)),
@@ -118,7 +124,10 @@ fn read_any(cell: &str, mark: Option<DecimalMark>) -> Option<String> {
 }
 
 /// The number in JSON.
-fn read(cell: &str, mark: DecimalMark) -> Option<String> {
+fn read(cell: &str, mark: DecimalMark) -> Option<Cow<'_, str>> {
+    if is_json(cell, mark) {
+        return Some(cell.into());
+    }
     let (mark, group_sign) = if mark == DecimalMark::Point { ('.', ',') } else { (',', '.') };
     let (sign, unsigned) = split_sign(cell);
     let (mantissa, exponent) = match unsigned.split_once(['e', 'E']) {
@@ -132,7 +141,20 @@ fn read(cell: &str, mark: DecimalMark) -> Option<String> {
         return None;
     }
     let point = if fraction.is_empty() { "" } else { "." };
-    Some(format!("{sign}{:0>1}{point}{fraction}{exponent}", whole.trim_start_matches('0')))
+    Some(format!("{sign}{:0>1}{point}{fraction}{exponent}", whole.trim_start_matches('0')).into())
+}
+
+/// Whether the cell is a number that needs no change, as most are.
+fn is_json(cell: &str, mark: DecimalMark) -> bool {
+    let unsigned = cell.strip_prefix('-').unwrap_or(cell).as_bytes();
+    let digits = unsigned.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    match unsigned.split_at(digits) {
+        ([] | [b'0', _, ..], _) => false,
+        (_, [b'.', fraction @ ..]) if mark == DecimalMark::Point => {
+            !fraction.is_empty() && fraction.iter().all(u8::is_ascii_digit)
+        }
+        (_, rest) => rest.is_empty(),
+    }
 }
 
 fn split_sign(cell: &str) -> (&str, &str) {

@@ -120,7 +120,7 @@ impl<'a> Analysis<'a> {
         }
         let empty = if has_type && self.admits(schemas, &Json::Null) {
             EmptyCell::Null
-        } else if self.admits(schemas, &Json::String(String::new())) {
+        } else if self.admits(schemas, &Json::String("".into())) {
             EmptyCell::Text
         } else if is_required {
             EmptyCell::Refused

@@ -202,7 +202,7 @@ impl Constraints {
 }
 
 /// The values that `enum` and `const` allow, by their canonical texts.
-pub(super) struct AllowedValues(pub(super) BTreeMap<String, Json>);
+pub(super) struct AllowedValues(pub(super) BTreeMap<String, Json<'static>>);
 
 impl PartialEq for AllowedValues {
     fn eq(&self, other: &Self) -> bool {

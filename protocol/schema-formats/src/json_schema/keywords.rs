@@ -13,12 +13,12 @@ use crate::value::{Json, Members};
 /// The members of a subschema, as its draft sees them.
 #[derive(Clone, Copy)]
 pub(super) struct Keywords<'a> {
-    pub(super) members: &'a Members,
+    pub(super) members: &'a Members<'a>,
     pub(super) draft: Draft,
 }
 
 impl<'a> Keywords<'a> {
-    pub(super) fn get(self, keyword: &str) -> Option<&'a Json> {
+    pub(super) fn get(self, keyword: &str) -> Option<&'a Json<'a>> {
         self.members.get(keyword).filter(|_| self.draft.has(keyword))
     }
 
@@ -26,7 +26,7 @@ impl<'a> Keywords<'a> {
     pub(super) fn read<T>(
         self,
         keyword: &str,
-        read: impl FnOnce(&'a Json) -> Result<T, DocumentError>,
+        read: impl FnOnce(&'a Json<'a>) -> Result<T, DocumentError>,
     ) -> Result<Option<T>, DocumentError> {
         self.get(keyword).map(read).transpose().map_err(|error| error.in_member(keyword))
     }
@@ -65,7 +65,7 @@ impl<'a> Keywords<'a> {
     }
 
     fn values(self) -> Result<Option<AllowedValues>, DocumentError> {
-        let entry = |value: &Json| (value.canonical(), value.clone());
+        let entry = |value: &Json| (value.canonical(), value.clone().into_owned());
         let listed = self.read("enum", Json::array)?;
         let listed: Option<BTreeMap<_, _>> = listed.map(|it| it.iter().map(entry).collect());
         let Some((text, constant)) = self.get("const").map(entry) else {
@@ -110,7 +110,7 @@ impl<'a> Keywords<'a> {
                 members.object()?.iter().filter(|(_, list)| !is_mixed || list.array().is_ok());
             lists
                 .map(|(name, list)| {
-                    Ok((name.clone(), names(list).map_err(|it| it.in_member(name))?))
+                    Ok(((**name).to_owned(), names(list).map_err(|it| it.in_member(name))?))
                 })
                 .collect()
         });

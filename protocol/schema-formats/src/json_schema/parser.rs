@@ -57,7 +57,7 @@ pub(super) fn in_import(name: &str, error: impl Into<String>) -> String {
 /// A document, or a subschema with an `$id` of its own.
 #[derive(Clone)]
 struct Resource<'a> {
-    root: &'a Json,
+    root: &'a Json<'a>,
     base: Rc<Url>,
     draft: Draft,
 }
@@ -73,12 +73,12 @@ struct Parser<'a> {
     nodes: Vec<SchemaNode>,
     patterns: Patterns,
     /// The node of each subschema, by the address of its JSON.
-    parsed: HashMap<*const Json, NodeId>,
+    parsed: HashMap<*const Json<'a>, NodeId>,
     resources: HashMap<Rc<Url>, Resource<'a>>,
     /// The imports by their names, which a reference may spell instead of a URL.
     imports: HashMap<&'a str, Resource<'a>>,
     /// The subschemas with a name, by the root of their resource.
-    anchors: HashMap<(*const Json, String), &'a Json>,
+    anchors: HashMap<(*const Json<'a>, String), &'a Json<'a>>,
     /// The number of the dynamic anchors with each name.
     dynamic_anchors: HashMap<&'a str, usize>,
     has_dynamic_reference: bool,
@@ -88,7 +88,7 @@ struct Parser<'a> {
 impl<'a> Parser<'a> {
     fn document(
         &mut self,
-        root: &'a Json,
+        root: &'a Json<'a>,
         base: Rc<Url>,
         outer: Draft,
     ) -> Result<(NodeId, Resource<'a>), DocumentError> {
@@ -100,7 +100,11 @@ impl<'a> Parser<'a> {
         Ok((self.schema(root, &unnamed)?, resource))
     }
 
-    fn schema(&mut self, schema: &'a Json, outer: &Resource<'a>) -> Result<NodeId, DocumentError> {
+    fn schema(
+        &mut self,
+        schema: &'a Json<'a>,
+        outer: &Resource<'a>,
+    ) -> Result<NodeId, DocumentError> {
         let members = match schema {
             Json::Bool(false) => return Ok(NodeId::NOTHING),
             Json::Bool(true) => return Ok(NodeId::ANYTHING),
@@ -143,7 +147,7 @@ impl<'a> Parser<'a> {
     /// Notes the names of a subschema, and returns its resource.
     fn identify(
         &mut self,
-        schema: &'a Json,
+        schema: &'a Json<'a>,
         outer: &Resource<'a>,
     ) -> Result<Resource<'a>, DocumentError> {
         let mut resource = outer.clone();
@@ -244,7 +248,7 @@ impl<'a> Parser<'a> {
             for (name, schema) in object.object()? {
                 if keyword != "dependencies" || !matches!(schema, Json::Array(_)) {
                     let id = self.schema(schema, resource).map_err(|it| it.in_member(name))?;
-                    named.insert(name.clone(), id);
+                    named.insert((**name).to_owned(), id);
                 }
             }
             Ok(named)
@@ -280,7 +284,11 @@ impl<'a> Parser<'a> {
         Err(format!("$ref {text:?} leads back to itself, without a property or an item between"))
     }
 
-    fn find(&self, text: &str, from: &Resource<'a>) -> Result<(&'a Json, Resource<'a>), String> {
+    fn find(
+        &self,
+        text: &str,
+        from: &Resource<'a>,
+    ) -> Result<(&'a Json<'a>, Resource<'a>), String> {
         let (address, fragment) = split_fragment(text);
         let by_url = || self.resources.get(&join(&from.base, address).ok()?);
         let resource =
@@ -317,9 +325,9 @@ fn join(base: &Url, address: &str) -> Result<Url, DocumentError> {
 }
 
 /// Follows one token of a JSON pointer.
-fn part<'a>(whole: &'a Json, token: &str) -> Option<&'a Json> {
+fn part<'a>(whole: &'a Json<'a>, token: &str) -> Option<&'a Json<'a>> {
     match whole {
-        Json::Object(members) => members.get(&token.replace("~1", "/").replace("~0", "~")),
+        Json::Object(members) => members.get(&*token.replace("~1", "/").replace("~0", "~")),
         Json::Array(items) => items.get(token.parse::<usize>().ok()?),
         _ => None,
     }

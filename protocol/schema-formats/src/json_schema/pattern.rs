@@ -54,6 +54,12 @@ impl Patterns {
         }
     }
 
+    /// An upper estimate of their memory.
+    pub(super) fn bytes(&self) -> usize {
+        let sizes = SIZES.iter().map(|size| size.compiled_bytes + DFA_CACHE_BYTES_MAX);
+        sizes.zip(self.attempts).map(|(bytes, attempts)| bytes * attempts).sum()
+    }
+
     fn compile(&mut self, pattern: &str) -> Option<Compiled> {
         let properties = pattern.matches(r"\p").chain(pattern.matches(r"\P")).count();
         let text_bytes = self.text_bytes + pattern.len() + properties * PROPERTY_BYTES;

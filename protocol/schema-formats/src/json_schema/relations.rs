@@ -103,8 +103,8 @@ impl Set {
         &self,
         graph: &'g Graph,
         budget: &mut StepBudget,
-    ) -> Option<Vec<&'g Json>> {
-        static CONSTANTS: [Json; 3] = [Json::Null, Json::Bool(false), Json::Bool(true)];
+    ) -> Option<Vec<&'g Json<'g>>> {
+        static CONSTANTS: [Json<'static>; 3] = [Json::Null, Json::Bool(false), Json::Bool(true)];
         let is_constant = self.types.without(Types::NULL.or(Types::BOOLEAN)) == Types::NONE;
         let mut values: Vec<_> = match self.nodes(graph).find_map(|it| it.limits.values.as_ref()) {
             Some(listed) => listed.0.values().collect(),

@@ -97,7 +97,9 @@ impl<'a> Validator<'a> {
         }
         if let Json::Object(members) = value {
             self.budget.spend(node.dependent_schemas.len());
-            for (_, id) in node.dependent_schemas.iter().filter(|it| members.contains_key(it.0)) {
+            for (_, id) in
+                node.dependent_schemas.iter().filter(|it| members.contains_key(it.0.as_str()))
+            {
                 evaluated.extend(self.apply(*id, value)?);
             }
         }
@@ -182,7 +184,7 @@ impl<'a> Validator<'a> {
         name: &str,
     ) -> Result<Vec<NodeId>, DocumentError> {
         if let Some(id) = node.property_names {
-            self.apply(id, &Json::String(name.to_owned())).map_err(|_| {
+            self.apply(id, &Json::String(name.into())).map_err(|_| {
                 DocumentError::new("the name does not match the schema of propertyNames")
                     .in_member(name)
             })?;
@@ -275,9 +277,10 @@ impl<'a> Validator<'a> {
     fn object(&mut self, limits: &Constraints, members: &Members) -> Result<(), DocumentError> {
         count(limits.property_count, members.len(), "properties")?;
         self.budget.spend(limits.dependent_required.len());
-        let dependent = limits.dependent_required.iter().filter(|it| members.contains_key(it.0));
+        let dependent =
+            limits.dependent_required.iter().filter(|it| members.contains_key(it.0.as_str()));
         for name in limits.required.iter().chain(dependent.flat_map(|(_, names)| names)) {
-            if !self.budget.spend_bytes(name.len()) || !members.contains_key(name) {
+            if !self.budget.spend_bytes(name.len()) || !members.contains_key(name.as_str()) {
                 return Err(
                     DocumentError::new("the property is required, but missing").in_member(name)
                 );

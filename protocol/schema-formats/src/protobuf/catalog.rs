@@ -12,6 +12,7 @@ use prost_types::field_descriptor_proto::{Label, Type};
 
 use super::files::Files;
 use super::syntax::tree::{self, FieldType, File, SCALARS, qualify};
+use crate::json::quoted;
 
 /// Each message and enum has a copy of the names around it.
 const TYPES_MAX: usize = 50_000;
@@ -34,6 +35,8 @@ pub(super) enum FieldKind {
 pub(super) struct CatalogField {
     /// An extension has its full name, in brackets.
     pub(super) name: String,
+    /// The name as a string of JSON.
+    pub(super) quoted_name: String,
     pub(super) kind: FieldKind,
     pub(super) is_repeated: bool,
     /// A position in the `oneofs` of the message.
@@ -62,7 +65,7 @@ pub(super) struct CatalogMessage {
     pub(super) numbers: HashMap<String, u32>,
     pub(super) required: Vec<u32>,
     pub(super) oneofs: Vec<String>,
-    /// The numbers of the fields whose absence means zero or empty, not unset.
+    /// The numbers of the fields whose absence means zero or empty, not unset, in ascending order.
     pub(super) implicit: Vec<u32>,
     /// The nested types, as message indexes count them.
     pub(super) children: Vec<MessageId>,
@@ -108,7 +111,16 @@ impl Catalog {
         for field in &unlinked {
             catalog.add_field(field)?;
         }
+        for message in &mut catalog.messages {
+            message.implicit.sort_unstable();
+        }
         Ok(catalog)
+    }
+
+    /// The length of all full names, which may be far greater than that of the text.
+    pub(super) fn name_bytes(&self) -> usize {
+        let fields = self.messages.iter().flat_map(|message| message.fields.values());
+        self.names.keys().chain(fields.map(|field| &field.name)).map(String::len).sum()
     }
 
     pub(super) fn message(&self, full_name: &str) -> Option<&CatalogMessage> {
@@ -226,7 +238,9 @@ impl Catalog {
         }
         message.required.extend((field.label == Some(Label::Required)).then_some(number));
         message.numbers.insert(name.clone(), number);
-        let linked = CatalogField { name, kind, is_repeated, oneof: field.oneof, encoding };
+        let quoted_name = quoted(&name);
+        let linked =
+            CatalogField { name, quoted_name, kind, is_repeated, oneof: field.oneof, encoding };
         message.fields.insert(number, linked);
         Ok(())
     }

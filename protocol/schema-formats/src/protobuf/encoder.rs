@@ -5,6 +5,7 @@ use super::writer::ProtobufWriter;
 use super::{ProtobufSchema, columns, example};
 use crate::cells::{CellTypes, TimeReader};
 use crate::example::Nesting;
+use crate::framing::PAYLOAD_CAPACITY;
 use crate::value::Json;
 
 pub(crate) struct ProtobufEncoder {
@@ -33,6 +34,7 @@ impl ProtobufEncoder {
     ) -> Result<Vec<u8>, String> {
         let catalog = &self.schema.0;
         let ChosenType { message, prefix: mut payload } = self.choose(type_name)?;
+        payload.reserve(PAYLOAD_CAPACITY);
         ProtobufWriter { catalog, time_reader }.message(&catalog[message], value, &mut payload)?;
         Ok(payload)
     }

@@ -46,6 +46,10 @@ impl LinkedSchema {
         Ok((Self { unit, serialized }, printed.text))
     }
 
+    pub(crate) fn name_bytes(&self) -> usize {
+        self.unit.catalog.name_bytes()
+    }
+
     pub(crate) fn was_descriptor(&self) -> bool {
         self.unit.files.own().compiled_name.is_some()
     }

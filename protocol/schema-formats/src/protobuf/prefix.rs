@@ -121,6 +121,11 @@ fn read_index(bytes: &mut &[u8]) -> Option<usize> {
 fn read_name(mut bytes: &[u8]) -> Option<(&str, &[u8])> {
     let length = usize::try_from(decode_varint(&mut bytes).ok()?).ok()?;
     let (mut reference, rest) = bytes.split_at_checked(length)?;
+    // Most payloads have no name. A look at the field's number spares them the library's error,
+    // which allocates.
+    if (reference.first()? & 0x7f) / KEY_MIN != 1 {
+        return None;
+    }
     let (1, WireValue::Bytes(name)) = wire::read(&mut reference).ok()? else { return None };
     Some((str::from_utf8(name).ok().filter(|_| reference.is_empty())?, rest))
 }

@@ -94,11 +94,11 @@ impl QuantityType {
     }
 
     /// The fields of a value as people write it; `None` for any other value.
-    pub(super) fn members(
+    pub(super) fn members<'a>(
         self,
-        value: &Json,
+        value: &Json<'a>,
         reader: TimeReader,
-    ) -> Result<Option<Members>, DocumentError> {
+    ) -> Result<Option<Members<'a>>, DocumentError> {
         let members = match (self, value) {
             (Self::Timestamp, Json::String(text)) => {
                 let nanos = TimeUnit::TIMESTAMP.count(text, reader).map_err(DocumentError::new)?;
@@ -120,7 +120,7 @@ impl QuantityType {
             (Self::Money, Json::String(_) | Json::Number(_)) => money_members(value)?,
             (Self::TextDecimal, Json::String(_) | Json::Number(_)) => {
                 let digits = written_decimal(value)?.sorted();
-                Members::from([("value".to_owned(), Json::String(digits))])
+                Members::from([("value".into(), Json::String(digits.into()))])
             }
             (Self::BinaryDecimal, Json::String(_) | Json::Number(_)) => {
                 decimal_members(&written_decimal(value)?.decimal()?)
@@ -148,7 +148,7 @@ impl Parts<'_> {
         let number = self.message.numbers.get(name)?;
         let field = self.message.fields.get(number).filter(|field| !field.is_repeated)?;
         let FieldKind::Scalar(scalar) = field.kind else { return None };
-        Some((scalar, self.fields.get(number)?.last().copied().unwrap_or(WireValue::zero(scalar))))
+        Some((scalar, self.fields.get(*number)?.last().copied().unwrap_or(WireValue::zero(scalar))))
     }
 
     fn integers<const N: usize>(&self, names: [&str; N]) -> Option<[i128; N]> {
@@ -238,17 +238,17 @@ fn time_reading(unit: TimeUnit, count: i128, shown: TimeUnit) -> Option<Reading>
     Some(Reading { quantity: Quantity::time(unit, count), readable: Some(quoted(&text)) })
 }
 
-fn numbers<const N: usize>(fields: [(&str, i128); N]) -> Members {
-    fields.map(|(name, number)| (name.to_owned(), Json::Number(number.to_string()))).into()
+fn numbers<const N: usize>(fields: [(&'static str, i128); N]) -> Members<'static> {
+    fields.map(|(name, number)| (name.into(), Json::Number(number.to_string().into()))).into()
 }
 
-fn date_members(days: i128) -> Option<Members> {
+fn date_members(days: i128) -> Option<Members<'static>> {
     let text = TimeUnit::Days.print(days)?;
     let mut parts = text.split('-').map(|part| part.parse().ok());
     Some(numbers([("year", parts.next()??), ("month", parts.next()??), ("day", parts.next()??)]))
 }
 
-fn clock_members(nanos: i128) -> Members {
+fn clock_members(nanos: i128) -> Members<'static> {
     let seconds = nanos / NANOS_PER_SECOND;
     numbers([
         ("hours", seconds / 3600),
@@ -258,7 +258,7 @@ fn clock_members(nanos: i128) -> Members {
     ])
 }
 
-fn money_members(value: &Json) -> Result<Members, DocumentError> {
+fn money_members(value: &Json) -> Result<Members<'static>, DocumentError> {
     let parts = value.as_str().and_then(split_money);
     let (amount, currency) = parts.ok_or_else(|| value.is_not(r#"money such as "12.50 EUR""#))?;
     let amount = read_decimal(amount).map_err(DocumentError::new)?.decimal()?;
@@ -268,14 +268,15 @@ fn money_members(value: &Json) -> Result<Members, DocumentError> {
         .ok_or_else(|| value.is_not("at most 19 digits, and 9 decimals"))?;
     let units = billionths / NANOS_PER_SECOND;
     let mut members = numbers([("units", units), ("nanos", billionths % NANOS_PER_SECOND)]);
-    members.insert("currency_code".to_owned(), Json::String(currency.to_owned()));
+    members.insert("currency_code".into(), Json::String(currency.to_owned().into()));
     Ok(members)
 }
 
 /// The precision is the number of digits, as in Confluent's serializer for Java.
-fn decimal_members(number: &BigDecimal) -> Members {
+fn decimal_members(number: &BigDecimal) -> Members<'static> {
     let (digits, scale) = number.as_bigint_and_exponent();
     let mut members = numbers([("precision", number.digits().into()), ("scale", scale.into())]);
-    members.insert("value".to_owned(), Json::String(STANDARD.encode(digits.to_signed_bytes_be())));
+    members
+        .insert("value".into(), Json::String(STANDARD.encode(digits.to_signed_bytes_be()).into()));
     members
 }

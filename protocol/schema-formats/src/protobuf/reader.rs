@@ -3,7 +3,8 @@
 //! Fields have the names of the schema and also appear with default values, so that a search for
 //! `quantity=0` finds them. A field that is unknown or does not fit its type is written raw.
 
-use std::collections::{BTreeMap, HashMap};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use prost_types::field_descriptor_proto::Type;
 
@@ -30,11 +31,11 @@ impl ProtobufReader<'_> {
         fields: &FieldValues<'_>,
     ) -> Result<(), String> {
         if let Some(json) = self.quantity(message, fields) {
-            return self.output.literal(json);
+            return self.output.literal(&json);
         }
         match Form::of(&message.name) {
             Form::Object => return self.object(message, fields),
-            Form::Any if fields.values().all(Vec::is_empty) => return self.output.literal("{}"),
+            Form::Any if !fields.has_values() => return self.output.literal("{}"),
             Form::Any => {
                 let parts = last_bytes(fields, 1).zip(last_bytes(fields, 2));
                 if let (2, Some((url, bytes))) = (fields.len(), parts) {
@@ -42,11 +43,11 @@ impl ProtobufReader<'_> {
                 }
             }
             Form::Unwrapped => {
-                let Some((number, values)) = fields.first_key_value() else {
+                let Some((number, values)) = fields.iter().next() else {
                     self.output.mark_raw();
                     return self.output.literal("null");
                 };
-                if let (1, Some(field)) = (fields.len(), message.fields.get(number)) {
+                if let (1, Some(field)) = (fields.len(), message.fields.get(&number)) {
                     if message.name == VALUE && values.last().is_some_and(is_not_finite) {
                         // The name of this number would be taken for a string.
                         self.output.mark_raw();
@@ -56,7 +57,7 @@ impl ProtobufReader<'_> {
             }
             Form::Text(form) => {
                 if let Some(text) = (form.print)(fields) {
-                    return self.output.string(&text);
+                    return self.output.text(text.as_bytes());
                 }
             }
         }
@@ -75,9 +76,9 @@ impl ProtobufReader<'_> {
     }
 
     fn object(&mut self, message: &CatalogMessage, fields: &FieldValues<'_>) -> Result<(), String> {
-        self.output.open('{')?;
+        self.output.open("{")?;
         self.members(message, fields)?;
-        self.output.close('}')
+        self.output.close("}")
     }
 
     fn members(
@@ -85,9 +86,9 @@ impl ProtobufReader<'_> {
         message: &CatalogMessage,
         fields: &FieldValues<'_>,
     ) -> Result<(), String> {
-        for (number, values) in fields {
-            if let Some(field) = message.fields.get(number) {
-                self.output.member(&field.name)?;
+        for (number, values) in fields.iter() {
+            if let Some(field) = message.fields.get(&number) {
+                self.output.field(&field.quoted_name)?;
                 self.field(field, values)?;
             } else {
                 self.output.member(&number.to_string())?;
@@ -103,7 +104,7 @@ impl ProtobufReader<'_> {
         let name = str::from_utf8(url).ok().and_then(|url| url.rsplit('/').next());
         let message = name.and_then(|name| catalog.message(name));
         let contained = message.and_then(|message| Some((message, collect(message, &value).ok()?)));
-        self.output.open('{')?;
+        self.output.open("{")?;
         self.output.member("@type")?;
         self.output.text(url)?;
         match contained {
@@ -119,7 +120,7 @@ impl ProtobufReader<'_> {
                 self.raw(&value)?;
             }
         }
-        self.output.close('}')
+        self.output.close("}")
     }
 
     fn field(&mut self, field: &CatalogField, values: &[WireValue<'_>]) -> Result<(), String> {
@@ -147,24 +148,24 @@ impl ProtobufReader<'_> {
     }
 
     fn array(&mut self, kind: FieldKind, items: &[WireValue<'_>]) -> Result<(), String> {
-        self.output.open('[')?;
+        self.output.open("[")?;
         for (index, item) in items.iter().enumerate() {
             self.output.item(index)?;
             self.single(kind, &[*item])?;
         }
-        self.output.close(']')
+        self.output.close("]")
     }
 
     fn map(&mut self, map: &Map<'_>) -> Result<(), String> {
         if map.has_unknown_fields {
             self.output.mark_raw();
         }
-        self.output.open('{')?;
-        for (key, values) in &map.entries {
+        self.output.open("{")?;
+        for (key, entry) in &map.entries {
             self.output.key(key)?;
-            self.single(map.value_kind, values)?;
+            self.single(map.value_kind, entry.get(2).unwrap_or_default())?;
         }
-        self.output.close('}')
+        self.output.close("}")
     }
 
     /// Writes one value. Of several occurrences, messages are merged, and otherwise the last
@@ -185,13 +186,17 @@ impl ProtobufReader<'_> {
 
     fn scalar(&mut self, scalar: Type, value: WireValue<'_>) -> Result<(), String> {
         match (scalar, value) {
-            (Type::Bool, WireValue::Varint(bits)) => self.output.literal(bits != 0),
+            (Type::Bool, WireValue::Varint(bits)) => self.output.scalar(bits != 0),
             (Type::Float, WireValue::Fixed32(bits)) => self.output.float(f32::from_bits(bits)),
             (Type::Double, WireValue::Fixed64(bits)) => self.output.float(f64::from_bits(bits)),
             (Type::String, WireValue::Bytes(bytes)) => self.output.text(bytes),
             (Type::Bytes, WireValue::Bytes(bytes)) => self.output.bytes(bytes),
             _ => match value.integer(scalar) {
-                Some(number) => self.output.literal(number),
+                // Printing is faster with 64 bits.
+                Some(number) => match i64::try_from(number) {
+                    Ok(narrow) => self.output.scalar(narrow),
+                    Err(_) => self.output.scalar(number),
+                },
                 None => self.raw(&[value]),
             },
         }
@@ -204,7 +209,7 @@ impl ProtobufReader<'_> {
         }
         let number = value.integer(Type::Int32).and_then(|number| i32::try_from(number).ok());
         match number.and_then(|number| declared.symbols.get(&number)) {
-            Some(symbol) => self.output.string(symbol),
+            Some(symbol) => self.output.text(symbol.as_bytes()),
             None => self.scalar(Type::Int32, value),
         }
     }
@@ -214,8 +219,8 @@ impl ProtobufReader<'_> {
         let [value] = values else { return self.array(FieldKind::Unknown, values) };
         self.output.mark_raw();
         match *value {
-            WireValue::Varint(bits) | WireValue::Fixed64(bits) => self.output.literal(bits),
-            WireValue::Fixed32(bits) => self.output.literal(bits),
+            WireValue::Varint(bits) | WireValue::Fixed64(bits) => self.output.scalar(bits),
+            WireValue::Fixed32(bits) => self.output.scalar(bits),
             WireValue::Bytes(bytes) => self.output.bytes(bytes),
         }
     }
@@ -226,26 +231,37 @@ fn collect<'a>(
     message: &CatalogMessage,
     occurrences: &[WireValue<'a>],
 ) -> Result<FieldValues<'a>, String> {
-    let mut fields = FieldValues::new();
-    let mut chosen = HashMap::new();
+    let mut values = Vec::new();
     for occurrence in occurrences {
         let WireValue::Bytes(mut bytes) = *occurrence else {
             return Err("a number is no message".to_owned());
         };
+        // A value with its key has at least two bytes.
+        values.reserve(message.fields.len().min(bytes.len() / 2));
         while !bytes.is_empty() {
-            let (number, value) = wire::read(&mut bytes).map_err(cause)?;
-            if let Some(oneof) = message.fields.get(&number).and_then(|field| field.oneof)
-                && let Some(replaced) = chosen.insert(oneof, number).filter(|it| *it != number)
-            {
-                fields.remove(&replaced);
-            }
-            fields.entry(number).or_default().push(value);
+            values.push(wire::read(&mut bytes).map_err(cause)?);
         }
     }
-    for number in &message.implicit {
-        fields.entry(*number).or_default();
+    if !message.oneofs.is_empty() {
+        remove_replaced(message, &mut values);
     }
-    Ok(fields)
+    Ok(FieldValues::new(values, &message.implicit))
+}
+
+/// Removes the values that precede a value of another field of their `oneof`.
+fn remove_replaced(message: &CatalogMessage, values: &mut Vec<(u32, WireValue<'_>)>) {
+    // For each `oneof` its last field, or `None` once another field has been met.
+    let mut chosen = BTreeMap::new();
+    values.reverse();
+    values.retain(|(number, _)| {
+        let Some(oneof) = message.fields.get(number).and_then(|field| field.oneof) else {
+            return true;
+        };
+        let last = chosen.entry(oneof).or_insert(Some(*number));
+        last.take_if(|last| last != number);
+        last.is_some()
+    });
+    values.reverse();
 }
 
 fn is_not_finite(value: &WireValue<'_>) -> bool {
@@ -254,7 +270,7 @@ fn is_not_finite(value: &WireValue<'_>) -> bool {
 
 /// The value of a field of the type `string` or `bytes`.
 fn last_bytes<'a>(fields: &FieldValues<'a>, number: u32) -> Option<&'a [u8]> {
-    match fields.get(&number)?.last() {
+    match fields.get(number)?.last() {
         Some(WireValue::Bytes(bytes)) => Some(bytes),
         Some(_) => None,
         None => Some(&[]),
@@ -263,8 +279,8 @@ fn last_bytes<'a>(fields: &FieldValues<'a>, number: u32) -> Option<&'a [u8]> {
 
 struct Map<'a> {
     value_kind: FieldKind,
-    /// The values by the text of their keys. Sorted, so that equal maps have equal text.
-    entries: BTreeMap<Vec<u8>, Vec<WireValue<'a>>>,
+    /// The entries by the text of their keys. Sorted, so that equal maps have equal text.
+    entries: BTreeMap<Cow<'a, [u8]>, FieldValues<'a>>,
     /// Whether an entry has more than its key and value, for which the JSON has no place.
     has_unknown_fields: bool,
 }
@@ -276,15 +292,15 @@ fn collect_map<'a>(entry: &CatalogMessage, values: &[WireValue<'a>]) -> Option<M
     let mut entries = BTreeMap::new();
     let mut has_unknown_fields = false;
     for value in values {
-        let mut fields = collect(entry, &[*value]).ok()?;
-        has_unknown_fields |= fields.keys().any(|number| *number > 2);
-        let key = fields.get(&1).and_then(|keys| keys.last().copied());
+        let fields = collect(entry, &[*value]).ok()?;
+        has_unknown_fields |= fields.iter().any(|(number, _)| number > 2);
+        let key = fields.get(1).and_then(|keys| keys.last().copied());
         let key = match (key_type, key.unwrap_or(WireValue::zero(key_type))) {
-            (Type::String, WireValue::Bytes(text)) => text.to_vec(),
-            (Type::Bool, WireValue::Varint(bits)) => (bits != 0).to_string().into_bytes(),
-            (_, number) => number.integer(key_type)?.to_string().into_bytes(),
+            (Type::String, WireValue::Bytes(text)) => Cow::Borrowed(text),
+            (Type::Bool, WireValue::Varint(bits)) => (bits != 0).to_string().into_bytes().into(),
+            (_, number) => number.integer(key_type)?.to_string().into_bytes().into(),
         };
-        entries.insert(key, fields.remove(&2).unwrap_or_default());
+        entries.insert(key, fields);
     }
     Some(Map { value_kind: entry.fields.get(&2)?.kind, entries, has_unknown_fields })
 }

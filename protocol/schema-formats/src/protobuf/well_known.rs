@@ -103,7 +103,7 @@ fn parse_field_mask(text: &str) -> Option<Vec<u8>> {
 
 fn seconds_and_nanos(fields: &FieldValues<'_>) -> Option<(i64, i32)> {
     let integer = |number: u32, scalar| {
-        fields.get(&number)?.last().map_or(Some(0), |wire| wire.integer(scalar))
+        fields.get(number)?.last().map_or(Some(0), |wire| wire.integer(scalar))
     };
     let seconds = integer(1, Type::Int64)?;
     let nanos = integer(2, Type::Int32)?;
@@ -111,7 +111,7 @@ fn seconds_and_nanos(fields: &FieldValues<'_>) -> Option<(i64, i32)> {
 }
 
 fn field_mask(fields: &FieldValues<'_>) -> Option<String> {
-    let paths = fields.get(&1).filter(|_| fields.len() == 1)?.iter().map(|wire| match wire {
+    let paths = fields.get(1).filter(|_| fields.len() == 1)?.iter().map(|wire| match wire {
         WireValue::Bytes(path) => camel_case(str::from_utf8(path).ok()?),
         _ => None,
     });

@@ -1,6 +1,6 @@
 //! The fields of a message as they are encoded, without a schema.
 
-use std::collections::BTreeMap;
+use std::ops::Range;
 
 use prost::DecodeError;
 use prost::bytes::Buf as _;
@@ -10,8 +10,53 @@ use prost::encoding::{
 };
 use prost_types::field_descriptor_proto::Type;
 
-/// The values of each field number, in the order of the message.
-pub(super) type FieldValues<'a> = BTreeMap<u32, Vec<WireValue<'a>>>;
+/// The fields of a message, in the order of their numbers. The values of a field are in the order
+/// of the message.
+#[derive(Default)]
+pub(super) struct FieldValues<'a> {
+    /// The number of each field, and the positions of its values.
+    fields: Vec<(u32, Range<usize>)>,
+    values: Vec<WireValue<'a>>,
+}
+
+impl<'a> FieldValues<'a> {
+    /// Each of the ascending numbers in `implicit` gets a field, also without a value.
+    pub(super) fn new(mut read: Vec<(u32, WireValue<'a>)>, implicit: &[u32]) -> Self {
+        read.sort_by_key(|(number, _)| *number);
+        let mut fields = Vec::with_capacity(read.len().max(implicit.len()));
+        let mut implicit = implicit.iter().copied().peekable();
+        let mut start = 0;
+        for values in read.chunk_by(|(number, _), (next_number, _)| number == next_number) {
+            let number = values[0].0;
+            while let Some(lower) = implicit.next_if(|it| *it <= number) {
+                if lower < number {
+                    fields.push((lower, 0..0));
+                }
+            }
+            fields.push((number, start..start + values.len()));
+            start += values.len();
+        }
+        fields.extend(implicit.map(|number| (number, 0..0)));
+        Self { fields, values: read.iter().map(|(_, value)| *value).collect() }
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        self.fields.len()
+    }
+
+    pub(super) const fn has_values(&self) -> bool {
+        !self.values.is_empty()
+    }
+
+    pub(super) fn get(&self, number: u32) -> Option<&[WireValue<'a>]> {
+        let index = self.fields.binary_search_by_key(&number, |(number, _)| *number).ok()?;
+        Some(&self.values[self.fields[index].1.clone()])
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &[WireValue<'a>])> {
+        self.fields.iter().map(|(number, positions)| (*number, &self.values[positions.clone()]))
+    }
+}
 
 /// One value of a field.
 #[derive(Clone, Copy)]
@@ -127,38 +172,42 @@ pub(super) fn write_group(number: u32, fields: &[u8], output: &mut Vec<u8>) {
 }
 
 /// Reads the number and the value of the next field.
+#[inline]
 pub(super) fn read<'a>(bytes: &mut &'a [u8]) -> Result<(u32, WireValue<'a>), DecodeError> {
     let (number, wire_type) = decode_key(bytes)?;
     Ok((number, value(number, wire_type, bytes)?))
 }
 
 pub(super) fn read_all(mut bytes: &[u8]) -> Result<FieldValues<'_>, DecodeError> {
-    let mut fields = FieldValues::new();
+    let mut values = Vec::new();
     while !bytes.is_empty() {
-        let (number, value) = read(&mut bytes)?;
-        fields.entry(number).or_default().push(value);
+        values.push(read(&mut bytes)?);
     }
-    Ok(fields)
+    Ok(FieldValues::new(values, &[]))
 }
 
+#[inline]
 fn value<'a>(
     number: u32,
     wire_type: WireType,
     bytes: &mut &'a [u8],
 ) -> Result<WireValue<'a>, DecodeError> {
     let start = *bytes;
-    skip_field(wire_type, number, bytes, DecodeContext::default())?;
-    let mut encoded = &start[..start.len() - bytes.len()];
-    Ok(match wire_type {
-        WireType::Varint => WireValue::Varint(decode_varint(&mut encoded)?),
-        WireType::ThirtyTwoBit => WireValue::Fixed32(encoded.get_u32_le()),
-        WireType::SixtyFourBit => WireValue::Fixed64(encoded.get_u64_le()),
+    let value = match wire_type {
+        WireType::Varint => Some(WireValue::Varint(decode_varint(bytes)?)),
+        WireType::ThirtyTwoBit => bytes.try_get_u32_le().ok().map(WireValue::Fixed32),
+        WireType::SixtyFourBit => bytes.try_get_u64_le().ok().map(WireValue::Fixed64),
         WireType::LengthDelimited => {
-            decode_varint(&mut encoded)?;
-            WireValue::Bytes(encoded)
+            let length = usize::try_from(decode_varint(bytes)?).unwrap_or(usize::MAX);
+            bytes.split_off(..length).map(WireValue::Bytes)
         }
-        WireType::StartGroup | WireType::EndGroup => {
-            WireValue::Bytes(&encoded[..encoded.len().saturating_sub(key_len(number))])
-        }
-    })
+        WireType::StartGroup | WireType::EndGroup => None,
+    };
+    if let Some(value) = value {
+        return Ok(value);
+    }
+    // The library finds the end of a group, and has the error for a truncated value.
+    *bytes = start;
+    skip_field(wire_type, number, bytes, DecodeContext::default())?;
+    Ok(WireValue::Bytes(&start[..(start.len() - bytes.len()).saturating_sub(key_len(number))]))
 }

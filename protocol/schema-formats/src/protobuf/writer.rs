@@ -3,7 +3,8 @@
 //! The bytes are those of Google's serializers: fields are in the order of their numbers, and
 //! implicit zeros are left out. So a key has the same partition as with those serializers.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashSet};
 
 use prost_types::field_descriptor_proto::Type;
 
@@ -61,7 +62,7 @@ impl ProtobufWriter<'_> {
     fn members<'v>(
         &self,
         message: &CatalogMessage,
-        members: &mut dyn Iterator<Item = (&'v String, &'v Json)>,
+        members: &mut dyn Iterator<Item = (&'v Cow<'v, str>, &'v Json<'v>)>,
         output: &mut Vec<u8>,
     ) -> Result<(), DocumentError> {
         for (number, (field, value)) in self.fields(message, members)? {
@@ -74,12 +75,12 @@ impl ProtobufWriter<'_> {
     fn fields<'m, 'v>(
         &self,
         message: &'m CatalogMessage,
-        members: &mut dyn Iterator<Item = (&'v String, &'v Json)>,
-    ) -> Result<BTreeMap<u32, (&'m CatalogField, &'v Json)>, DocumentError> {
+        members: &mut dyn Iterator<Item = (&'v Cow<'v, str>, &'v Json<'v>)>,
+    ) -> Result<BTreeMap<u32, (&'m CatalogField, &'v Json<'v>)>, DocumentError> {
         let mut fields = BTreeMap::new();
-        let mut chosen = HashMap::new();
+        let mut chosen = BTreeMap::new();
         for (name, value) in members {
-            let Some(number) = message.numbers.get(name) else {
+            let Some(number) = message.numbers.get(&**name) else {
                 let names = list(message.fields.values().map(|field| &field.name));
                 let reason = format!("{} has no such field; it has {names}", short(&message.name));
                 return Err(DocumentError::new(reason).in_member(name));
@@ -215,7 +216,7 @@ impl ProtobufWriter<'_> {
             |number| entry.fields.get(&number).map_or(FieldKind::Unknown, |field| field.kind);
         let key = match (kind(1), key.parse()) {
             (FieldKind::Scalar(Type::Bool), Ok(flag)) => Json::Bool(flag),
-            _ => Json::String(key.to_owned()),
+            _ => Json::String(key.into()),
         };
         let mut bytes = Vec::new();
         self.single(kind(1), &key, &mut Vec::new())?.write(1, &mut bytes);
@@ -230,7 +231,7 @@ impl ProtobufWriter<'_> {
     fn single<'b>(
         &self,
         kind: FieldKind,
-        value: &'b Json,
+        value: &'b Json<'b>,
         buffer: &'b mut Vec<u8>,
     ) -> Result<WireValue<'b>, DocumentError> {
         match kind {
@@ -248,7 +249,7 @@ impl ProtobufWriter<'_> {
     }
 }
 
-fn scalar(scalar: Type, value: &Json) -> Result<WireValue<'_>, DocumentError> {
+fn scalar<'a>(scalar: Type, value: &'a Json<'a>) -> Result<WireValue<'a>, DocumentError> {
     let wire = match scalar {
         Type::Bool => Some(WireValue::Varint(value.boolean()?.into())),
         Type::String => Some(WireValue::Bytes(value.string()?.as_bytes())),
@@ -267,7 +268,7 @@ fn scalar(scalar: Type, value: &Json) -> Result<WireValue<'_>, DocumentError> {
 fn symbol(declared: &Enum, value: &Json) -> Result<WireValue<'static>, DocumentError> {
     let number = match value {
         Json::Null if declared.name == NULL_VALUE => Some(0),
-        Json::String(name) => declared.numbers.get(name).copied(),
+        Json::String(name) => declared.numbers.get(&**name).copied(),
         _ => value.integer::<i32>(),
     };
     number

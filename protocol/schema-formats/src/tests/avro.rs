@@ -251,3 +251,14 @@ fn defaults_and_namespaces_are_checked_on_request() {
         assert_contains(&validate("R", kind, default).unwrap_err(), "the default of the field R.a");
     }
 }
+
+#[test]
+fn map_is_sorted_and_its_paths_have_no_escapes() {
+    let map = source(Avro, r#"{"type":"map","values":["long","string"]}"#, &[]);
+    let entries: [&[u8]; 5] =
+        [b"\x06", b"\x04b\"\0\x02", b"\x02a\0\x04", b"\x04b\"\x02\x02x", b"\0"];
+    let (json, annotations) = Schema::new(&map).unwrap().decode(&entries.concat()).unwrap();
+    assert_eq!(json, r#"{"a":2,"b\"":"x"}"#);
+    let paths: Vec<_> = annotations.branches.iter().map(|branch| branch.path.as_str()).collect();
+    assert_eq!(paths, [".b\"", ".a", ".b\""]);
+}

@@ -13,10 +13,12 @@ fn row(
     decimal_mark: Option<DecimalMark>,
 ) -> Result<String, String> {
     let cells = row.split('|').map(|cell| cell.split_once('=').unwrap());
-    let cells: Vec<_> = cells.map(|(heading, cell)| (heading.into(), cell.into())).collect();
+    let cells: Vec<_> =
+        cells.map(|(heading, cell)| format!("{}:{}", json!(heading), json!(cell))).collect();
+    let row = format!("{{{}}}", cells.join(","));
     let parse_time = |text: &str| text.starts_with("1970-01-02").then_some(86_400_000);
     let encoder = Encoder::new(schema, None)?.reading_times(parse_time);
-    let framed = encoder.encode_row(SchemaId::new(1).unwrap(), &cells, decimal_mark)?;
+    let framed = encoder.encode_row(SchemaId::new(1).unwrap(), row.as_bytes(), decimal_mark)?;
     Ok(Schema::new(schema)?.decode(split(&framed).unwrap().1)?.0)
 }
 
@@ -138,4 +140,15 @@ fn json_schema_types_cells_through_references_and_choices() {
     ] {
         assert_eq!(row(&schema, cells, None).unwrap(), expected);
     }
+}
+
+#[test]
+fn tables_with_other_headings_share_an_encoder() {
+    let fields = json!([{"name": "a", "type": "long"}, {"name": "b", "type": "string"}]);
+    let schema = json!({"type": "record", "name": "R", "fields": fields});
+    let encoder = Encoder::new(&source(Avro, &schema.to_string(), &[]), None).unwrap();
+    let encode = |row: &str| encoder.encode_row(SchemaId::new(1).unwrap(), row.as_bytes(), None);
+    let expected = encode(r#"{"a":"1","b":"2"}"#).unwrap();
+    assert_eq!(encode(r#"{"B":"2","A":"1"}"#).unwrap(), expected);
+    assert_contains(&encode(r#"{"B":"2"}"#).unwrap_err(), "at .a: the field is missing");
 }

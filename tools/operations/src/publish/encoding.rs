@@ -56,8 +56,8 @@ pub(super) enum Spelling {
     Json,
     /// JSON that was decoded with a schema.
     Printed(KeptAnnotations),
-    /// The cells of CSV, each with its heading.
-    Row(Vec<(String, String)>, Option<DecimalMark>),
+    /// A row of CSV as a JSON object, whose cells are all text.
+    Row(Option<DecimalMark>),
     Cell(Option<DecimalMark>),
 }
 
@@ -280,7 +280,7 @@ impl VersionEncoder {
             _ if schema_id(input).is_some() => Err(ENCODED_ALREADY.to_owned()),
             Spelling::Json => encoder.encode(*id, input),
             Spelling::Printed(origin) => encoder.encode_printed(*id, input, origin),
-            Spelling::Row(cells, mark) => encoder.encode_row(*id, cells, *mark),
+            Spelling::Row(mark) => encoder.encode_row(*id, input, *mark),
             Spelling::Cell(mark) => {
                 let json = encoder.cell_json(&String::from_utf8_lossy(input), *mark)?;
                 encoder.encode(*id, json.as_ref().map_or(input, String::as_bytes))

@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use serde_json::value::RawValue;
 use thalweg_protocol::TimestampMs;
+use thalweg_protocol::filter::fields_at;
 
 use super::json::{LIST_HINT, parse_moment};
 use super::table::LAYOUT_HINT;
@@ -14,6 +15,8 @@ use super::table::LAYOUT_HINT;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FieldPath {
     names: Vec<String>,
+    /// The names with dots between them.
+    text: String,
 }
 
 impl FromStr for FieldPath {
@@ -26,7 +29,7 @@ impl FromStr for FieldPath {
                 "write it as a name, or as names with dots between them: properties.net".to_owned()
             );
         }
-        Ok(Self { names })
+        Ok(Self { names, text: text.to_owned() })
     }
 }
 
@@ -34,8 +37,23 @@ impl FromStr for FieldPath {
 const NAMES_MAX: usize = 12;
 
 impl FieldPath {
-    /// The field's value. Takes each name as one level, and only if that fails tries `descend`.
-    fn find<'a>(&self, line: &'a RawValue) -> Result<&'a RawValue, String> {
+    /// The JSON of the field, if one pass over the line finds exactly one.
+    fn only_field<'a>(&self, line: &'a str) -> Option<&'a str> {
+        // In a search, this name stands for any field.
+        if self.text.split('.').any(|name| name == "*") {
+            return None;
+        }
+        let [field] = fields_at(line.as_bytes(), &self.text)[..] else { return None };
+        str::from_utf8(field).ok()
+    }
+
+    /// The field's JSON. Of several candidates, takes each name as one level, and only if that
+    /// fails tries `descend`.
+    fn find<'a>(&self, line: &'a RawValue) -> Result<&'a str, String> {
+        let line = line.get();
+        if let Some(field) = self.only_field(line) {
+            return Ok(field);
+        }
         let mut found = line;
         for (depth, name) in self.names.iter().enumerate() {
             found = match step(found, name) {
@@ -50,12 +68,14 @@ impl FieldPath {
 
     /// The column of this name in a row of CSV, which is given as a JSON object. Headings are typed
     /// by people, so the case of their letters may differ.
-    pub(super) fn column(&self, row: &RawValue) -> Result<Self, String> {
-        let wanted = self.names.join(".");
-        let cells = fields(row).unwrap_or_default();
+    pub(super) fn column(&self, row: &RawValue) -> Result<Cow<'_, Self>, String> {
+        if self.only_field(row.get()).is_some() {
+            return Ok(Cow::Borrowed(self));
+        }
+        let cells = fields(row.get()).unwrap_or_default();
         let similar = || cells.keys().find(|name| self.is_column(name));
-        match cells.get_key_value(&wanted).map(|(name, _)| name).or_else(similar) {
-            Some(name) => Ok(Self { names: vec![name.clone()] }),
+        match cells.get_key_value(&self.text).map(|(name, _)| name).or_else(similar) {
+            Some(name) => Ok(Cow::Owned(Self { names: vec![name.clone()], text: name.clone() })),
             None => Err(format!(
                 "there is no column {self}, only {}\n  hint: {LAYOUT_HINT}",
                 listed(cells.keys())
@@ -64,15 +84,15 @@ impl FieldPath {
     }
 
     pub(super) fn is_column(&self, heading: &str) -> bool {
-        heading.to_lowercase() == self.names.join(".").to_lowercase()
+        heading.to_lowercase() == self.text.to_lowercase()
     }
 
     /// The field as a record key; `None` for null. A number keeps its original digits.
     pub(super) fn key<'a>(&self, line: &'a RawValue) -> Result<Option<Cow<'a, str>>, String> {
         let found = self.find(line)?;
-        match found.get().as_bytes().first() {
+        match found.as_bytes().first() {
             Some(b'n') => Ok(None),
-            Some(b'"') => serde_json::from_str::<String>(found.get())
+            Some(b'"') => serde_json::from_str::<String>(found)
                 .map(|text| Some(text.into()))
                 .map_err(|error| format!("field {self}: {error}")),
             Some(b'{') => Err(format!(
@@ -80,13 +100,13 @@ impl FieldPath {
                 listed(fields(found).unwrap_or_default().keys())
             )),
             Some(b'[') => Err(format!("field {self} is a list, which cannot be a key")),
-            _ => Ok(Some(found.get().into())),
+            _ => Ok(Some(found.into())),
         }
     }
 
     /// The field as a timestamp.
     pub(super) fn timestamp(&self, line: &RawValue) -> Result<TimestampMs, String> {
-        let found = self.find(line)?.get();
+        let found = self.find(line)?;
         parse_moment(found).ok_or_else(|| {
             format!(
                 "field {self} is {found}, which is no moment; expected milliseconds or seconds since 1970, \
@@ -96,7 +116,7 @@ impl FieldPath {
     }
 
     /// The error for a missing field: how far the path matches, and which fields exist there.
-    fn missing(&self, depth: usize, found: &RawValue) -> String {
+    fn missing(&self, depth: usize, found: &str) -> String {
         let there = self.names.get(..depth).unwrap_or_default().join(".");
         let at = if there.is_empty() { "it".to_owned() } else { format!("{there:?}") };
         let has = match (fields(found), items(found)) {
@@ -113,7 +133,7 @@ impl FieldPath {
 }
 
 /// Finds a field if names of fields contain dots, as in `{"log.level":"info"}`.
-fn descend<'a>(value: &'a RawValue, names: &[String]) -> Option<&'a RawValue> {
+fn descend<'a>(value: &'a str, names: &[String]) -> Option<&'a str> {
     if names.is_empty() {
         return Some(value);
     }
@@ -123,21 +143,21 @@ fn descend<'a>(value: &'a RawValue, names: &[String]) -> Option<&'a RawValue> {
     })
 }
 
-fn step<'a>(value: &'a RawValue, name: &str) -> Option<&'a RawValue> {
+fn step<'a>(value: &'a str, name: &str) -> Option<&'a str> {
     match fields(value) {
-        Some(fields) => fields.get(name).copied(),
-        None => items(value)?.get(name.parse::<usize>().ok()?).copied(),
+        Some(fields) => fields.get(name).copied().map(RawValue::get),
+        None => items(value)?.get(name.parse::<usize>().ok()?).copied().map(RawValue::get),
     }
 }
 
 /// The fields, if the value is an object.
-fn fields(value: &RawValue) -> Option<BTreeMap<String, &RawValue>> {
-    serde_json::from_str(value.get()).ok()
+fn fields(value: &str) -> Option<BTreeMap<String, &RawValue>> {
+    serde_json::from_str(value).ok()
 }
 
 /// The elements, if the value is an array.
-fn items(value: &RawValue) -> Option<Vec<&RawValue>> {
-    serde_json::from_str(value.get()).ok()
+fn items(value: &str) -> Option<Vec<&RawValue>> {
+    serde_json::from_str(value).ok()
 }
 
 fn listed<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
@@ -149,7 +169,7 @@ fn listed<'a>(names: impl ExactSizeIterator<Item = &'a String>) -> String {
 
 impl std::fmt::Display for FieldPath {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:?}", self.names.join("."))
+        write!(f, "{:?}", self.text)
     }
 }
 
@@ -174,6 +194,16 @@ mod tests {
         let dotted = r#"{"a.b":"x","c":{"d.e":{"f":"y"}},"a":1}"#;
         assert_eq!(key("a.b", dotted), Ok(Some("x".to_owned())));
         assert_eq!(key("c.d.e.f", dotted), Ok(Some("y".to_owned())));
+    }
+
+    #[test]
+    fn one_of_several_candidates_is_the_key() {
+        let found = |key: &str| Ok(Some(key.to_owned()));
+        assert_eq!(key("id", r#"{"id":1,"id":2}"#), found("2"));
+        assert_eq!(key("a.b", r#"{"a":{"b":1},"a.b":2}"#), found("1"));
+        assert_eq!(key("a.b", r#"{"a.b":2,"a":{"b":1}}"#), found("1"));
+        assert_eq!(key("*", r#"{"*":1}"#), found("1"));
+        assert!(key("*", r#"{"a":1}"#).is_err());
     }
 
     #[test]

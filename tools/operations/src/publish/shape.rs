@@ -166,7 +166,7 @@ impl LineFormat {
         let as_value = || Draft { value: Some(line.into()), ..Draft::default() };
         let (mut draft, spellings) = match self.format {
             Format::Value | Format::Bytes => (as_value(), Spellings::default()),
-            Format::Csv => (as_value(), self.spellings_of_row(line)?),
+            Format::Csv => (as_value(), self.spellings_of_row()),
             Format::Key => {
                 (Draft { key: Some(line.into()), ..Draft::default() }, Spellings::default())
             }
@@ -216,23 +216,20 @@ impl LineFormat {
         json::unfinished(line, &error).filter(|_| self.is_json() || self.format == Format::Key)
     }
 
-    fn spellings_of_row(&self, line: &[u8]) -> Result<Spellings, String> {
+    fn spellings_of_row(&self) -> Spellings {
         let mut spellings = Spellings::default();
         if matches!(self.key, KeySource::Field(_)) {
             spellings.key = Spelling::Cell(self.csv.decimal_mark);
         }
-        if self.encoders.encodes_values() {
-            let cells = table::cells(line).map_err(|error| error.to_string())?;
-            spellings.value = Spelling::Row(cells, self.csv.decimal_mark);
-        }
-        Ok(spellings)
+        spellings.value = Spelling::Row(self.csv.decimal_mark);
+        spellings
     }
 
     /// Sets the timestamp and the key that come from fields.
     fn take_fields<'a>(&'a self, json: &RawValue, draft: &mut Draft<'_>) -> Result<(), String> {
         let is_row = self.format == Format::Csv;
         let find = |field: &'a FieldPath| {
-            if is_row { field.column(json).map(Cow::Owned) } else { Ok(Cow::Borrowed(field)) }
+            if is_row { field.column(json) } else { Ok(Cow::Borrowed(field)) }
         };
         if let Some(field) = &self.timestamp_field {
             draft.timestamp = Some(find(field)?.timestamp(json)?);

@@ -9,10 +9,8 @@
 //! row that begins with `Total`, and a first row that may hold units are used with a warning.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::io::{self, BufRead};
 
-use serde::de::{Deserializer as _, MapAccess, Visitor};
 use thalweg_registry_client::{DecimalMark, ambiguity};
 use thalweg_units::timestamp;
 
@@ -246,25 +244,6 @@ impl<R: BufRead> CsvTable<R> {
         serde::Serializer::collect_map(&mut serde_json::Serializer::new(&mut json), fields)?;
         Ok(json)
     }
-}
-
-/// The headings and cells of a [`JsonRow`], in their order.
-pub(super) fn cells(json: &[u8]) -> serde_json::Result<Vec<(String, String)>> {
-    struct Cells;
-
-    impl<'de> Visitor<'de> for Cells {
-        type Value = Vec<(String, String)>;
-
-        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("a row")
-        }
-
-        fn visit_map<A: MapAccess<'de>>(self, mut row: A) -> Result<Self::Value, A::Error> {
-            std::iter::from_fn(|| row.next_entry().transpose()).collect()
-        }
-    }
-
-    serde_json::Deserializer::from_slice(json).deserialize_map(Cells)
 }
 
 /// The names without the empty cells at the end.

@@ -6,6 +6,8 @@
 //! written. It has no number, so a descriptor lacks it. Likewise a text lacks the unknown numbers
 //! of a descriptor.
 
+use std::collections::BTreeMap;
+
 use prost_types::field_descriptor_proto::Type;
 
 use crate::budget::StepBudget;
@@ -207,7 +209,9 @@ impl<'a> Interpreter<'a> {
         if depth > DEPTH_MAX {
             return Err("an option is nested too deeply".to_owned());
         }
-        let mut fields = wire::read_all(bytes).unwrap_or_default();
+        let read = wire::read_all(bytes).unwrap_or_default();
+        let mut fields: BTreeMap<_, _> =
+            read.iter().map(|(number, values)| (number, values.to_vec())).collect();
         // Confluent's parser needs both parts of an entry, also if they are empty.
         if message.is_map_entry {
             for (number, field) in message.fields.range(1..=2) {

@@ -200,7 +200,7 @@ impl<'a> Parts<'a> {
     }
 
     fn values(&self, number: u32) -> impl Iterator<Item = WireValue<'a>> {
-        self.0.get(&number).into_iter().flatten().copied()
+        self.0.get(number).into_iter().flatten().copied()
     }
 
     fn slices(&self, number: u32) -> Result<Vec<&'a [u8]>, String> {

@@ -264,7 +264,7 @@ impl Options {
         if let Some(Assignment { value: Constant::Literal(literal), .. }) = written {
             return boolean(literal);
         }
-        match wire::read_all(&self.encoded).ok()?.get(&number)?.last()? {
+        match wire::read_all(&self.encoded).ok()?.get(number)?.last()? {
             WireValue::Varint(bits) => Some(*bits != 0),
             _ => None,
         }
