@@ -17,6 +17,7 @@
 mod call;
 mod contract;
 mod copy;
+mod definitions;
 mod faults;
 mod guid;
 mod handlers;

@@ -5,7 +5,7 @@
 //! versions with the same context, format and references.
 
 use std::collections::BTreeSet;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use thalweg_schema_formats::{
     Definition, IMPORTS_MAX, Import, SOURCE_BYTES_MAX, SchemaIdentity, SchemaWithReferences,
@@ -28,6 +28,15 @@ pub(crate) fn parse(
     content: &SchemaContent,
 ) -> Result<Definition, Error> {
     parse_source(&source(registry, context, content)?)
+}
+
+/// The same for a stored version, which later calls probably need again.
+pub(crate) fn parse_version(
+    registry: &Registry,
+    version: &Version,
+) -> Result<Arc<Definition>, Error> {
+    let source = source(registry, version.context(), &version.schema.content)?;
+    registry.definitions().get_or_parse(source, parse_source)
 }
 
 /// Completes a replay: parses the different texts that share an id, because some registries store

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use thalweg_protocol::{LeaderEpoch, Offset};
 use uuid::Uuid;
 
+use crate::definitions::DefinitionCache;
 use crate::faults::{ContextId, Faults};
 use crate::identities::Identities;
 use crate::ids::Ids;
@@ -47,6 +48,7 @@ pub struct Registry {
     ids: Ids,
     usage: RegistryUsage,
     faults: Faults,
+    definitions: DefinitionCache,
 }
 
 impl Default for Registry {
@@ -64,6 +66,7 @@ impl Default for Registry {
             ids: Ids::default(),
             usage: RegistryUsage::default(),
             faults: Faults::default(),
+            definitions: DefinitionCache::default(),
         }
     }
 }
@@ -315,6 +318,10 @@ impl Registry {
 
     pub(crate) const fn spellings(&self) -> &Spellings {
         &self.spellings
+    }
+
+    pub(crate) const fn definitions(&self) -> &DefinitionCache {
+        &self.definitions
     }
 
     pub(crate) const fn usage(&self) -> &RegistryUsage {

@@ -161,7 +161,7 @@ fn problems_with(
 ) -> Vec<String> {
     let level = config.level.unwrap_or_default();
     let number = earlier.key.number;
-    let old = match sources::parse(request.registry, earlier.context(), &earlier.schema.content) {
+    let old = match sources::parse_version(request.registry, earlier) {
         Ok(old) => old,
         Err(Error { message, .. }) => {
             let reason = format!("version {number} does not parse ({message})");
