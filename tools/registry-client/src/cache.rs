@@ -9,7 +9,7 @@
 //! It also counts *wrong guesses*: requests for keys that seemed to begin with a schema id, but
 //! were binary data such as integers. The decoder stops asking after a few.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ const FAILURES_MAX: usize = 1000;
 const FAILURE_LIFETIME: Duration = Duration::from_secs(10);
 
 /// A schema as a record names it.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Named {
     pub(crate) schema: SchemaKey,
     /// The topic and the part of the record, if their subject decides the meaning of an id.
@@ -47,7 +47,8 @@ pub(crate) struct KeyKind {
 
 #[derive(Default)]
 pub(crate) struct Cache {
-    schemas: HashMap<Named, Arc<Schema>>,
+    /// Each record looks here, and comparing a few ids is faster than hashing a topic.
+    schemas: BTreeMap<Named, Arc<Schema>>,
     /// The ids with their sizes. The oldest schema is evicted first.
     order: VecDeque<(Named, usize)>,
     bytes: usize,

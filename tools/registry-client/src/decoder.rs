@@ -39,6 +39,9 @@ const WRONG_GUESSES_MAX: usize = 3;
 /// The same for a search, which is incomplete if it leaves a key untried.
 const SEARCH_WRONG_GUESSES_MAX: usize = 100;
 
+/// The size of a payload and its JSON up to which decoding takes only microseconds.
+const SMALL_BYTES_MAX: usize = 8 * 1024;
+
 /// The parts of a record that are worth decoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DecodedParts {
@@ -319,8 +322,6 @@ impl fmt::Debug for Decoder {
 
 impl Shared {
     async fn decode(&self, named: &Named, payload: &[u8], form: Form) -> Decoded {
-        // A long run of records must not keep the other tasks of the thread waiting.
-        tokio::task::yield_now().await;
         let id = named.schema;
         let schema = self.schema(named).await;
         let format = schema.as_deref().ok().map(Schema::format);
@@ -329,6 +330,13 @@ impl Shared {
                 .decode_as(form, payload)
                 .map_err(|cause| DecodeError::BadPayload { schema: id, cause })
         });
+        // A long run of records must not keep the other tasks of the thread waiting. Yielding
+        // costs more than a small record, so such records yield only now and then.
+        if decoded.as_ref().is_ok_and(|(json, _)| payload.len() + json.len() <= SMALL_BYTES_MAX) {
+            tokio::task::coop::consume_budget().await;
+        } else {
+            tokio::task::yield_now().await;
+        }
         let (json, annotations) = match decoded {
             Ok((json, annotations)) => (Ok(json), annotations),
             Err(error) => (Err(error), Annotations::default()),

@@ -37,7 +37,7 @@ pub struct Reference {
 }
 
 /// The part of a record that has a schema.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum RecordPart {
     Key,
     Value,

@@ -122,6 +122,9 @@ impl DecodingFilter {
         form: Form,
         parts: DecodedParts,
     ) -> Result<DecodedRecord, DecodeError> {
+        if !parts.key && !parts.value {
+            return Ok(DecodedRecord::NONE);
+        }
         let decoder = self.decoder.clone().only(parts).in_form(form);
         let decoded = decode(&decoder, record).await;
         decoded.error().cloned().map_or(Ok(decoded), Err)
