@@ -69,6 +69,7 @@ verify: test test-integration test-slow lint ## all tests, format, lints, docs; 
 lint: ## format, lints and docs, without the tests
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-features --all-targets -- -D warnings
+	CARGO="$(CARGO)" scripts/client-features.sh
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --all-features --quiet
 	CARGO="$(CARGO)" python3 -B scripts/client-api/check.py
 	CARGO="$(CARGO)" python3 -B scripts/client-api/check_test.py
@@ -222,7 +223,7 @@ bench-all: $(if $(THALWEG),,release) ## measure one build, and write every table
 	@python3 -B benches/report/measure_all.py
 
 # The first lines of each script say what it measures, and which time, disk and programs it needs.
-BENCHMARKS := workloads peers starts scale background moves tiering migration partitions search registry http
+BENCHMARKS := workloads peers starts scale background moves tiering migration partitions search registry http rust-client
 .PHONY: $(BENCHMARKS:%=bench-%)
 $(BENCHMARKS:%=bench-%): bench-%:
 	@benches/$*.sh
@@ -274,8 +275,8 @@ connect: ## the manual's page on Connect, with a real PostgreSQL and Debezium; n
 diagnoses: ## eleven real programs under Prometheus: no healthy one is called sick, and four faults alert; needs Java, Maven, Node, Python and an hour; RECORD=1 only records them
 	@tools/support/interop/diagnoses.sh $(if $(RECORD),--record)
 
-schema-registry: ## four clients with our schema registry, validation through kills, an import from Apicurio, and the oracles; needs Java, Maven, Python, Node and Go; STEPS=clients selects one
-	@$(BUILD)
+schema-registry: ## five clients with our schema registry, validation through kills, an import from Apicurio, and the oracles; needs Java, Maven, Python, Node and Go; STEPS=clients selects one
+	@$(BUILD) --example typed_formats
 	@tools/support/interop/schema-registry.sh $(STEPS)
 
 exactly-once: ## Streams, Connect, Flink and our example copy records through kills; needs Java and Maven: make exactly-once KILLS=3

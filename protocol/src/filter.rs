@@ -208,6 +208,13 @@ pub enum FilterError {
     },
 }
 
+impl FilterError {
+    /// Always false: the same filter fails again.
+    pub const fn is_temporary(&self) -> bool {
+        false
+    }
+}
+
 impl RecordFilter {
     /// The maximum number of conditions on headers, fields and texts together.
     pub const CONDITIONS_MAX: usize = 16;

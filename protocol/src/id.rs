@@ -219,6 +219,13 @@ pub enum TopicNameError {
     },
 }
 
+impl TopicNameError {
+    /// Always false: the same name fails again.
+    pub const fn is_temporary(&self) -> bool {
+        false
+    }
+}
+
 impl TopicName {
     /// The maximum length in characters.
     pub const CHARS_MAX: usize = 249;

@@ -21,6 +21,7 @@ use super::{Answer, Outgoing, Watcher, lost};
 use crate::clock::{Instant, now};
 use crate::connection_events::{ConnectionEvent, ConnectionEvents};
 use crate::error::CallError;
+use crate::tls::needs_flush;
 
 /// The maximum number of chunks in one vectored write.
 const SLICES_MAX: usize = 64;
@@ -122,7 +123,7 @@ impl Task {
         let state = &mut self.state;
         let mut timer = Box::pin(sleep_until(now() + IDLE));
         loop {
-            let has_output = !state.send_queue.is_empty() || writer.needs_flush();
+            let has_output = !state.send_queue.is_empty() || needs_flush(writer);
             tokio::select! {
                 read = reader.read_buf(state.frames.buffer()) => match read {
                     Ok(0) => return End::Broken("the broker closed it".to_owned()),
@@ -135,7 +136,7 @@ impl Task {
                     if let Err(error) = written {
                         return End::Broken(error.to_string());
                     }
-                    if !writer.needs_flush() {
+                    if !needs_flush(writer) {
                         state.finish_written();
                     }
                 },
@@ -389,7 +390,7 @@ impl SendQueue {
     /// Writes as much as the socket accepts in one vectored write, or else what TLS has held back.
     /// Cancel safe.
     async fn write(&mut self, writer: &mut WriteHalf<'_>) -> io::Result<()> {
-        if writer.needs_flush() {
+        if needs_flush(writer) {
             return writer.flush().await;
         }
         let mut slices = [IoSlice::new(&[]); SLICES_MAX];

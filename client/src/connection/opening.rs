@@ -8,7 +8,7 @@ use thalweg_protocol::frame::{
     request_frame,
 };
 use thalweg_protocol::native::{Request, RequestHeader, ResponseHeader, Tags, Wire};
-use thalweg_tls::{HandshakeError, Stream, is_tls_record};
+use thalweg_tls::{Stream, is_tls_record};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::error::{CallError, SecurityProblem};
@@ -50,8 +50,9 @@ impl<'a> Opening<'a> {
         request: &[u8],
     ) -> Result<(ResponseHeader, Reader), CallError> {
         let written = async {
-            self.stream.write_all(request).await?;
-            self.stream.flush().await
+            let (_, mut writer) = self.stream.split();
+            writer.write_all(request).await?;
+            writer.flush().await
         };
         // A broker that has closed the connection may have sent its reason first, so read anyway.
         let written = written.await;
@@ -68,7 +69,8 @@ impl<'a> Opening<'a> {
                 }
                 Err(error) => return Err(self.failed(error)),
             }
-            match (self.stream.read_buf(self.frames.buffer()).await, &written) {
+            let read = self.stream.split().0.read_buf(self.frames.buffer()).await;
+            match (read, &written) {
                 (Ok(0), Ok(())) => return Err(self.failed("the broker closed the connection")),
                 (Ok(0), Err(error)) => return Err(self.broken(error)),
                 (Err(error), _) => return Err(self.broken(&error)),
@@ -95,9 +97,6 @@ impl<'a> Opening<'a> {
 
     /// With TLS 1.3, a client learns only at its first read that its certificate was refused.
     fn broken(&self, error: &io::Error) -> CallError {
-        match HandshakeError::within(error) {
-            Some(error) => tls::failure(self.address, &error),
-            None => self.failed(error),
-        }
+        tls::failure_within(self.address, error).unwrap_or_else(|| self.failed(error))
     }
 }

@@ -7,6 +7,7 @@ use super::attributes::Attributes;
 use super::codecs::BatchCompressor;
 use super::compression::Compression;
 use super::header::{BatchHeader, HEADER_BYTES, LENGTH_END, MAGIC, checksum_of_parts, put};
+use super::record::{HeaderRef, Headers};
 use crate::codec::varint;
 use crate::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
@@ -24,18 +25,51 @@ pub const NO_HEADERS: &[(&str, Option<&[u8]>)] = &[];
 /// A type that can be encoded as a record header.
 pub trait RecordHeader {
     /// The header's key.
-    fn key(&self) -> &str;
+    fn key(&self) -> &[u8];
     /// The header's value.
     fn value(&self) -> Option<&[u8]>;
 }
 
 impl<K: AsRef<str>, V: AsRef<[u8]>> RecordHeader for (K, Option<V>) {
-    fn key(&self) -> &str {
-        self.0.as_ref()
+    fn key(&self) -> &[u8] {
+        self.0.as_ref().as_bytes()
     }
 
     fn value(&self) -> Option<&[u8]> {
         self.1.as_ref().map(AsRef::as_ref)
+    }
+}
+
+impl RecordHeader for HeaderRef<'_> {
+    fn key(&self) -> &[u8] {
+        self.key
+    }
+
+    fn value(&self) -> Option<&[u8]> {
+        self.value
+    }
+}
+
+/// Makes headers from names and values, as for the input of a unit test.
+impl<K: AsRef<str>, V: AsRef<[u8]>> FromIterator<(K, V)> for Headers {
+    fn from_iter<I: IntoIterator<Item = (K, V)>>(headers: I) -> Self {
+        let mut encoded = BytesMut::new();
+        for (key, value) in headers {
+            put_nullable(&mut encoded, Some(key.as_ref().as_bytes()));
+            put_nullable(&mut encoded, Some(value.as_ref()));
+        }
+        Self::parse(encoded.freeze()).expect("a header has less than 2 GiB")
+    }
+}
+
+impl<'a> FromIterator<HeaderRef<'a>> for Headers {
+    fn from_iter<I: IntoIterator<Item = HeaderRef<'a>>>(headers: I) -> Self {
+        let mut encoded = BytesMut::new();
+        for HeaderRef { key, value } in headers {
+            put_nullable(&mut encoded, Some(key));
+            put_nullable(&mut encoded, value);
+        }
+        Self::parse(encoded.freeze()).expect("a header has less than 2 GiB")
     }
 }
 
@@ -173,7 +207,7 @@ impl BatchBuilder {
         put_nullable(&mut self.buffer, value);
         varint::append_i64(&mut self.buffer, signed(headers.len()));
         for header in headers {
-            put_nullable(&mut self.buffer, Some(header.key().as_bytes()));
+            put_nullable(&mut self.buffer, Some(header.key()));
             put_nullable(&mut self.buffer, header.value());
         }
         self.record_count += 1;
@@ -307,8 +341,7 @@ fn nullable_bytes(field: Option<&[u8]>) -> usize {
 
 fn headers_bytes<H: RecordHeader>(headers: &[H]) -> usize {
     let count = varint::i64_bytes(signed(headers.len()));
-    let bytes =
-        |header: &H| nullable_bytes(Some(header.key().as_bytes())) + nullable_bytes(header.value());
+    let bytes = |header: &H| nullable_bytes(Some(header.key())) + nullable_bytes(header.value());
     count + headers.iter().map(bytes).sum::<usize>()
 }
 

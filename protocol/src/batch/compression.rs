@@ -51,6 +51,11 @@ impl Compression {
         }
     }
 
+    /// Whether this program has the codec. Only zstd can be missing: it needs the feature `zstd`.
+    pub const fn is_available(self) -> bool {
+        cfg!(feature = "zstd") || !matches!(self, Self::Zstd)
+    }
+
     /// The name in settings and options: `none`, `gzip`, `snappy`, `lz4`, `zstd`.
     pub const fn name(self) -> &'static str {
         match self {

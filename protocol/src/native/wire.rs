@@ -256,6 +256,11 @@ impl ApiError {
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
         Self { code, message: message.into() }
     }
+
+    /// Whether the same request may succeed later.
+    pub const fn is_temporary(&self) -> bool {
+        self.code.is_retriable()
+    }
 }
 
 impl Wire for ErrorCode {

@@ -7,7 +7,7 @@ use x509_parser::parse_x509_crl;
 
 use crate::certificate::Certificate;
 use crate::der::{BIT_STRING, CONTEXT_0, Element, INTEGER, OCTET_STRING, OID, SEQUENCE};
-use crate::encryption::{decrypt_pkcs8, decrypt_traditional, open_key_store};
+use crate::encryption::{decrypt_pkcs8, decrypt_traditional, read_key_store};
 use crate::file_error::{FileError, Problem};
 use crate::java_store::{self, is_java_store};
 use crate::key_file::KeyFile;
@@ -82,10 +82,8 @@ impl Contents {
             return store.certificates.into_iter().try_for_each(|der| self.add_certificate(der));
         }
         if is_key_store(file.content()) {
-            let store = open_key_store(file.content(), password)?;
-            let keys = store.keys.iter().map(|bag| StoredKey::Plain(bag.key.as_der().to_vec()));
-            self.keys.extend(keys);
-            return store.certs.iter().try_for_each(|bag| self.add_certificate(bag.cert.as_der()));
+            let blocks = read_key_store(file.content(), password)?;
+            return blocks.into_iter().try_for_each(|block| self.add_block(block));
         }
         let text = file.text();
         if text.trim().is_empty() {

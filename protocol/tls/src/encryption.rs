@@ -9,14 +9,25 @@ use pkcs8::EncryptedPrivateKeyInfoRef;
 
 use crate::der::{CONTEXT_0, Element, INTEGER, OCTET_STRING, OID, SEQUENCE, encode};
 use crate::file_error::Problem;
+use crate::pem::Block;
 
 /// 1.2.840.113549.1.7.1
 const DATA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
 /// 1.2.840.113549.1.12.10.1.2
 const ENCRYPTED_KEY_BAG: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x02";
 
+/// The keys and certificates of a PKCS#12 file, with the labels that they would have in PEM.
+pub(crate) fn read_key_store(der: &[u8], password: Option<&str>) -> Result<Vec<Block>, Problem> {
+    let store = open_key_store(der, password)?;
+    let block =
+        |label: &str, der: &[u8]| Block { label: label.into(), dek_info: None, der: der.to_vec() };
+    let keys = store.keys.iter().map(|bag| block("PRIVATE KEY", bag.key.as_der()));
+    let certificates = store.certs.iter().map(|bag| block("CERTIFICATE", bag.cert.as_der()));
+    Ok(keys.chain(certificates).collect())
+}
+
 /// Opens a PKCS#12 file. A file without a password opens with any password, as a plain key does.
-pub(crate) fn open_key_store(der: &[u8], password: Option<&str>) -> Result<Pkcs12Archive, Problem> {
+fn open_key_store(der: &[u8], password: Option<&str>) -> Result<Pkcs12Archive, Problem> {
     let open = |password| Pkcs12Archive::from_pkcs12(der, password);
     let opened = match password {
         Some(password) => open(password).or_else(|error| open("").map_err(|_| error)),

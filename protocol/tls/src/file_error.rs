@@ -35,6 +35,8 @@ pub enum Problem {
     NotOneLine,
     UnsupportedKeyEncryption,
     UnsupportedKeyStore,
+    /// A PKCS#12 file or an encrypted key, in a client without the feature `key-stores`.
+    NoKeyStores,
     /// Names the kind of the key.
     UnsupportedKey(String),
     /// The file lacks `wanted`, and has the things in `found` instead.
@@ -118,6 +120,9 @@ impl Problem {
                 "this PKCS#12 file is damaged, or its cipher or encoding is not supported; convert \
                  it with `openssl pkcs12 -legacy -in {source} -nodes -out converted.pem`"
             ),
+            Self::NoKeyStores => "PKCS#12 files and encrypted keys need the feature `key-stores` \
+                                  of thalweg-client"
+                .into(),
             Self::UnsupportedKey(kind) => format!(
                 "{kind} is not supported; use RSA with 2048, 3072 or 4096 bits, ECDSA with P-256 \
                  or P-384, or Ed25519"

@@ -4,7 +4,6 @@ use std::fmt;
 
 use lz4_flex::block::CompressTable;
 use snap::raw::Encoder;
-use zstd::bulk::Compressor;
 
 use super::output::NoMemory;
 use super::{gzip, lz4, snappy, zstandard};
@@ -16,7 +15,7 @@ pub(in crate::batch) struct BatchCompressor {
     level: Option<i32>,
     lz4: Option<CompressTable>,
     snappy: Option<Encoder>,
-    zstd: Option<Compressor<'static>>,
+    zstd: Option<zstandard::Compressor>,
 }
 
 impl BatchCompressor {

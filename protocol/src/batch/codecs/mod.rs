@@ -9,6 +9,7 @@ mod lz4;
 mod output;
 mod snappy;
 mod xxhash;
+#[cfg_attr(not(feature = "zstd"), path = "zstandard_missing.rs")]
 mod zstandard;
 
 pub(super) use compress::BatchCompressor;

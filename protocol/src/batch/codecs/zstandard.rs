@@ -3,7 +3,6 @@
 
 use std::fmt;
 
-use zstd::bulk::Compressor;
 use zstd::zstd_safe::{DCtx, compress_bound, get_error_name, get_frame_content_size};
 
 use super::output::{DecompressFault, NoMemory, Output};
@@ -17,9 +16,11 @@ const OUTPUT_TOO_SMALL: usize = 70;
 const EXPECTED_RATIO_MAX: usize = 32;
 const EXPECTED_BYTES_MIN: usize = 64 * 1024;
 
+pub(super) type Compressor = zstd::bulk::Compressor<'static>;
+
 /// Compresses `data` and appends the result to `out`; keeps `state` for the next call.
 pub(super) fn compress(
-    state: &mut Option<Compressor<'static>>,
+    state: &mut Option<Compressor>,
     data: &[u8],
     level: Option<i32>,
     out: &mut Vec<u8>,

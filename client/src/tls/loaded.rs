@@ -1,62 +1,21 @@
-//! The options for TLS, and the configuration that their files result in.
+//! The configuration that the files for TLS result in, and the failures of TLS.
 
-use std::path::PathBuf;
+use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use thalweg_tls::rustls::ClientConfig;
 use thalweg_tls::{
-    Cause, FileError, HandshakeError, Identity, Stream, Trust, client_config, server_name,
+    Cause, FileError, HandshakeError, Identity, Problem, Stream, Trust, WriteHalf, client_config,
+    server_name,
 };
 use tokio::net::TcpStream;
 use tokio::task::spawn_blocking;
 
+use super::options::Tls;
 use crate::error::{CallError, ConfigError, SecurityProblem};
 use crate::metadata::host;
 
-/// The options for TLS; see [`ClientBuilder::tls`](crate::ClientBuilder::tls).
-///
-/// Files may be PEM, DER or PKCS#12. The client reads them when it is built, and again after TLS
-/// has failed, so that renewed certificates need no restart.
-#[derive(Clone, Debug, Default)]
-#[must_use = "`ClientBuilder::tls` applies the options"]
-#[expect(clippy::struct_field_names, reason = "the names of the broker's settings")]
-pub struct Tls {
-    ca_file: Option<PathBuf>,
-    cert_file: Option<PathBuf>,
-    key_file: Option<PathBuf>,
-    key_password_file: Option<PathBuf>,
-}
-
 impl Tls {
-    /// TLS that trusts the system's CAs, without a client certificate.
-    pub fn new() -> Self {
-        Self::default()
-    }
-
-    /// Trusts the CAs in this file instead of the system's.
-    pub fn ca_file(mut self, path: impl Into<PathBuf>) -> Self {
-        self.ca_file = Some(path.into());
-        self
-    }
-
-    /// The client's certificate with its chain (mTLS). The file may hold the key, too.
-    pub fn cert_file(mut self, path: impl Into<PathBuf>) -> Self {
-        self.cert_file = Some(path.into());
-        self
-    }
-
-    /// The private key of [the client's certificate](Self::cert_file).
-    pub fn key_file(mut self, path: impl Into<PathBuf>) -> Self {
-        self.key_file = Some(path.into());
-        self
-    }
-
-    /// A file with the password of an encrypted key or of PKCS#12 files.
-    pub fn key_password_file(mut self, path: impl Into<PathBuf>) -> Self {
-        self.key_password_file = Some(path.into());
-        self
-    }
-
     fn read(&self) -> Result<Arc<ClientConfig>, FileError> {
         let password_file = self.key_password_file.as_deref();
         let trust = match &self.ca_file {
@@ -82,7 +41,16 @@ impl LoadedTls {
         if files.key_file.is_some() && files.cert_file.is_none() {
             return Err(ConfigError::KeyWithoutCertificate);
         }
+        if files.key_password_file.is_some() && files.cert_file.is_none() && files.ca_file.is_none()
+        {
+            let reason = "neither `cert_file` nor `ca_file` names a file that it could open";
+            return Err(ConfigError::Ignored { option: "key_password_file", reason });
+        }
         let config = files.read().map_err(|error| match error.to_string() {
+            _ if error.problem == Problem::NoKeyStores => ConfigError::MissingFeature {
+                feature: "key-stores",
+                needed_for: format!("the PKCS#12 file or encrypted key {}", error.file),
+            },
             reason if error.is_about_password() => ConfigError::KeyPassword { reason },
             reason => ConfigError::TlsFile { reason },
         })?;
@@ -118,8 +86,18 @@ impl LoadedTls {
     }
 }
 
+/// Whether TLS holds back written bytes.
+pub(crate) fn needs_flush(writer: &WriteHalf<'_>) -> bool {
+    writer.needs_flush()
+}
+
+/// The failure of TLS behind an error of a stream, if there is one.
+pub(crate) fn failure_within(address: &str, error: &io::Error) -> Option<CallError> {
+    HandshakeError::within(error).map(|error| failure(address, &error))
+}
+
 /// Classifies a failure of TLS.
-pub(crate) fn failure(address: &str, error: &HandshakeError) -> CallError {
+fn failure(address: &str, error: &HandshakeError) -> CallError {
     let problem = match error.cause() {
         // A broker that restarts closes connections, too.
         Cause::Closed => {
@@ -146,7 +124,7 @@ pub(crate) fn failure(address: &str, error: &HandshakeError) -> CallError {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{self, ErrorKind};
+    use std::io::ErrorKind;
 
     use thalweg_protocol::Retry;
 
