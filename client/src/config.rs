@@ -301,6 +301,15 @@ pub(crate) fn check(options: &ClientOptions) -> Result<(), ConfigError> {
     {
         return Err(ConfigError::EmptyCredentials);
     }
+    let has_password = matches!(options.credentials, Some(Credentials::Password { .. }));
+    if options.mechanism != PasswordMechanism::default() && !has_password {
+        let reason = "it applies only to a login with `password`";
+        return Err(ConfigError::Ignored { option: "mechanism", reason });
+    }
+    if options.retry_backoff > options.retry_backoff_max {
+        let reason = "its first delay is longer than its longest delay";
+        return Err(ConfigError::Ignored { option: "retry_backoff", reason });
+    }
     let response_bytes_max = u64::try_from(options.response_bytes_max).unwrap_or(u64::MAX);
     in_range("response_bytes_max", response_bytes_max, 64 * 1024, u64::from(u32::MAX))?;
     duration("connect_timeout", options.connect_timeout, 1)?;

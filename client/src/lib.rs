@@ -25,44 +25,27 @@
 //! # }
 //! ```
 //!
-//! The members of a group share a topic's partitions and continue at the group's committed offsets:
+//! | to | start at |
+//! |---|---|
+//! | process a topic in a group, many records at a time | [`Consumer::process`] |
+//! | hand single jobs to any number of workers | [`Client::worker`] |
+//! | commit records and offsets together | [`TransactionalProducer`] |
+//! | find records by key, header, field or text | [`Client::search`] |
+//! | connect to a secured cluster | [`ClientBuilder::tls`] |
+//! | export figures | [`Producer::metrics`], [`Consumer::metrics`], [`Worker::metrics`] |
+//! | manage topics, groups and the cluster | [`Admin`] |
 //!
-//! ```no_run
-//! # async fn example(client: thalweg_client::Client) -> Result<(), Box<dyn std::error::Error>> {
-//! let mut consumer = client.consumer().group("alerts").subscribe(["events"]).build().await?;
-//! while let Some(record) = consumer.next().await {
-//!     let record = record?;
-//!     println!("{}/{} {:?}", record.partition, record.offset, record.value);
-//! } // the next call marks the record as done; done records are committed every 5 s and on closing
-//! consumer.close().await?; // other members take over its partitions at once
-//! # Ok(())
-//! # }
-//! ```
+//! Each error has a method `is_temporary`. The crate's `examples` are complete programs.
 //!
-//! A [`TransactionalProducer`] commits records to several partitions together, also with a
-//! consumer's offsets.
-//!
-//! A [`Queue`] hands single records to any number of [workers](Worker), if wanted in order by key.
-//!
-//! [`Client::search`] finds records by key, header, field or text.
-//!
-//! [`ClientBuilder::tls`] shows how to connect to a secured cluster.
-//!
-//! Later releases keep this API working, including the re-exported types. Only types that are
-//! marked `non_exhaustive` gain fields or variants.
-//!
-//! More in the crate's `examples`: `worker_pool` (several processes, each record at least once),
-//! `queue_worker` (concurrent jobs with retries and an orderly stop),
-//! `exactly_once` (stores the offset with the result in an `SQLite` table), `copy_exactly_once`
-//! (reads, transforms and writes in transactions), `replay_yesterday` (reads by time, independent
-//! of groups).
+//! The default features are `tls`, `key-stores` (PKCS#12 files and encrypted keys) and `zstd`. The
+//! features `json` and `schemas` add typed topics, and `metrics` reports to the crate of that name.
 //!
 //! Owns routing, batching, pipelining, retries and deadlines. Never blocks a thread after `build`,
 //! reads clocks only in `clock.rs`, and never waits without a deadline.
 //!
 //! Invariants: with the default options, a record whose [`Receipt`] resolved to `Ok` is stored
 //! exactly once, in the order of the calls to `send` for its partition; dropping a handle ends its
-//! tasks.
+//! tasks, after a producer has delivered its remaining records.
 
 #![warn(missing_docs)]
 
@@ -75,19 +58,26 @@ mod config;
 mod connection;
 mod connection_events;
 mod consumer;
+mod counter;
 mod error;
 mod latency;
 mod metadata;
 mod pool;
+mod process;
 mod producer;
 mod queue;
 mod record;
+mod record_copy;
+#[cfg(feature = "metrics")]
+mod report;
 mod retry;
 mod router;
 mod search;
 mod system;
 mod tls;
 mod transaction;
+#[cfg(feature = "json")]
+mod typed;
 
 pub use thalweg_protocol::access;
 pub use thalweg_protocol::batch::{
@@ -142,19 +132,32 @@ pub use consumer::{
     Committer, ConsumedBatch, ConsumedRecord, Consumer, ConsumerBuilder, Event, FailedCommit,
     GroupEvent, GroupPartition, Lag, OnCorrupt, OnOutOfRange, PartitionRange, StartAt, Work,
 };
+pub use consumer::{ConsumerMetrics, ConsumerStats};
 pub use error::{
-    AdminError, CallError, ConfigError, ConsumeError, FlushError, RefusalDetail, SecurityProblem,
-    SendError, TransactionError,
+    AdminError, CallError, ConfigError, ConsumeError, DeliveryError, FlushError, RefusalDetail,
+    SecurityProblem, SendError,
 };
-pub use producer::{Delivered, Producer, ProducerBuilder, ProducerStats, Receipt, Receipts};
+pub use process::{
+    HandlerError, HandlerFailure, OnFailure, Order, Process, ProcessError, Transform,
+    TransformOutput, shutdown_signal,
+};
+pub use producer::{
+    Delivered, Producer, ProducerBuilder, ProducerMetrics, ProducerStats, Receipt, Receipts,
+    SendAllError,
+};
 pub use queue::{
     Acknowledgement, Confirmation, Delivery, InvalidReceipt, Job, LockReceipt, Queue,
-    QueueMembership, Verdict, Worker, WorkerBuilder,
+    QueueMembership, Verdict, Worker, WorkerBuilder, WorkerMetrics, WorkerStats,
 };
 pub use record::{Partition, Record};
+pub use record_copy::RecordCopy;
 pub use router::{ListedOffset, Waiting};
 pub use search::{
     GapReason, Search, SearchBuilder, SearchCursor, SearchGap, SearchPage, SearchProgress,
 };
 pub use tls::Tls;
-pub use transaction::{Transaction, TransactionalProducer};
+pub use transaction::{Transaction, TransactionCause, TransactionError, TransactionalProducer};
+#[cfg(feature = "schemas")]
+pub use typed::Schema;
+#[cfg(feature = "json")]
+pub use typed::{Format, FromValue, TopicError, TypedTopic};

@@ -378,7 +378,7 @@ impl Pool {
                 address: address.to_string(),
                 failures: breaker.failures(),
                 rest_ms: u64::try_from(rest.as_millis()).unwrap_or(u64::MAX),
-                last: breaker.last().to_string(),
+                last: Box::new(breaker.last().clone()),
             }),
         }
     }

@@ -1,5 +1,6 @@
 //! A record to publish.
 
+use thalweg_protocol::batch::HeaderRef;
 use thalweg_protocol::{PartitionIndex, TimestampMs};
 
 /// A record to publish. It borrows its data: [`Producer::send`](crate::Producer::send) copies it
@@ -19,7 +20,7 @@ pub struct Record<'a> {
     pub(crate) timestamp: Option<TimestampMs>,
     pub(crate) key: Option<&'a [u8]>,
     pub(crate) value: Option<&'a [u8]>,
-    pub(crate) headers: Vec<(&'a str, Option<&'a [u8]>)>,
+    pub(crate) headers: Vec<HeaderRef<'a>>,
 }
 
 #[expect(clippy::inline_always, reason = "each call would copy the whole record")]
@@ -55,13 +56,13 @@ impl<'a> Record<'a> {
 
     /// Adds a header. Order and duplicates are preserved.
     pub fn header(mut self, name: &'a str, value: &'a (impl AsRef<[u8]> + ?Sized)) -> Self {
-        self.headers.push((name, Some(value.as_ref())));
+        self.headers.push(HeaderRef { key: name.as_bytes(), value: Some(value.as_ref()) });
         self
     }
 
     /// Adds a header without a value.
     pub fn header_null(mut self, name: &'a str) -> Self {
-        self.headers.push((name, None));
+        self.headers.push(HeaderRef { key: name.as_bytes(), value: None });
         self
     }
 

@@ -116,6 +116,13 @@ pub enum MirrorError {
     Failed(CallError),
 }
 
+impl MirrorError {
+    /// Whether the same append may succeed later.
+    pub fn is_temporary(&self) -> bool {
+        matches!(self, Self::Failed(error) if error.is_temporary())
+    }
+}
+
 /// The appends for one leader, with their places among the results.
 struct LeaderRequest {
     address: Arc<str>,

@@ -41,6 +41,15 @@ pub enum AdminError {
 }
 
 impl AdminError {
+    /// Whether the same operation may succeed later. It may have taken effect nevertheless.
+    pub fn is_temporary(&self) -> bool {
+        match self {
+            Self::Unreachable { last, .. } => last.is_temporary(),
+            Self::Refused { code, .. } => code.is_retriable(),
+            Self::Config(_) => false,
+        }
+    }
+
     /// The fact that the error code does not tell, if there is one.
     pub fn detail(&self) -> Option<RefusalDetail> {
         match self {

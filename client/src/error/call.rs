@@ -9,7 +9,7 @@ use crate::attendance::VoterAttendance;
 /// The reason why a single request to a broker failed.
 ///
 /// ```
-/// use thalweg_client::{ApiError, CallError, ErrorCode, Retry};
+/// use thalweg_client::{ApiError, CallError, ErrorCode};
 ///
 /// fn storage_is_full(error: &CallError) -> bool {
 ///     matches!(
@@ -17,10 +17,7 @@ use crate::attendance::VoterAttendance;
 ///         CallError::Refused { error: ApiError { code: ErrorCode::StorageFull, .. }, .. }
 ///     )
 /// }
-/// fn may_succeed_later(error: &CallError) -> bool {
-///     error.retry() != Retry::Never
-/// }
-/// # assert!(may_succeed_later(&CallError::NoLeader) && !storage_is_full(&CallError::NoLeader));
+/// # assert!(CallError::NoLeader.is_temporary() && !storage_is_full(&CallError::NoLeader));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -106,7 +103,7 @@ pub enum CallError {
         /// The remaining pause, in milliseconds.
         rest_ms: u64,
         /// The last error.
-        last: String,
+        last: Box<Self>,
     },
     /// The response is malformed.
     #[error("the response of {address} to {api} cannot be decoded: {reason}")]
@@ -188,6 +185,11 @@ fn no_connection(address: &str, reason: &str) -> String {
 impl CallError {
     pub(crate) fn security(address: &str, problem: SecurityProblem, reason: String) -> Self {
         Self::Security { address: address.to_owned(), problem, reason }
+    }
+
+    /// Whether the same request may succeed later.
+    pub fn is_temporary(&self) -> bool {
+        self.retry() != Retry::Never
     }
 
     /// Whether and how to retry.

@@ -1,5 +1,6 @@
 //! Errors in options.
 
+use thalweg_protocol::batch::Compression;
 use thalweg_protocol::filter::FilterError;
 use thalweg_protocol::{PartitionIndex, TopicNameError};
 
@@ -29,6 +30,24 @@ pub enum ConfigError {
         min: u64,
         /// The largest allowed value.
         max: u64,
+    },
+    /// An option was set that would have no effect.
+    #[error("option {option} would be ignored: {reason}")]
+    Ignored {
+        /// The option.
+        option: &'static str,
+        /// Why it has no effect, and what to do.
+        reason: &'static str,
+    },
+    /// The program was built without a feature of this crate.
+    #[error(
+        "{needed_for} needs the feature `{feature}` of thalweg-client: enable it in Cargo.toml"
+    )]
+    MissingFeature {
+        /// The feature's name.
+        feature: &'static str,
+        /// The option, file or batch that needs it.
+        needed_for: String,
     },
     /// A file with certificates or a key cannot be used.
     #[error("{reason}")]
@@ -95,4 +114,20 @@ pub enum ConfigError {
         /// The text as given.
         text: String,
     },
+}
+
+impl ConfigError {
+    /// Always false: the same options fail again.
+    pub const fn is_temporary(&self) -> bool {
+        false
+    }
+
+    /// Returns an error unless this program has the codec.
+    pub(crate) fn check_codec(codec: Compression) -> Result<(), Self> {
+        if codec.is_available() {
+            return Ok(());
+        }
+        let needed_for = format!("a batch that is compressed with {codec}");
+        Err(Self::MissingFeature { feature: codec.name(), needed_for })
+    }
 }

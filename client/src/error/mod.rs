@@ -7,16 +7,16 @@ mod admin;
 mod call;
 mod config;
 mod consume;
+mod delivery;
 mod detail;
 mod security;
 mod send;
-mod transaction;
 
 pub use admin::AdminError;
 pub use call::CallError;
 pub use config::ConfigError;
 pub use consume::ConsumeError;
+pub use delivery::DeliveryError;
 pub use detail::RefusalDetail;
 pub use security::SecurityProblem;
 pub use send::{FlushError, SendError};
-pub use transaction::TransactionError;

@@ -2,7 +2,7 @@
 
 use thalweg_protocol::{ErrorCode, PartitionIndex};
 
-use super::{CallError, ConfigError, RefusalDetail};
+use super::{CallError, ConfigError, DeliveryError, RefusalDetail};
 
 /// The reason why a record was not accepted or not delivered.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -11,7 +11,7 @@ pub enum SendError {
     /// An option is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The producer was closed or dropped.
+    /// The producer was closed, or has ended with its runtime.
     #[error("the producer is closed: the record was not sent")]
     Closed,
     /// The topic does not exist.
@@ -50,9 +50,9 @@ pub enum SendError {
         /// The rule's number.
         rule: u16,
     },
-    /// The record is larger than the maximum batch size.
+    /// The record exceeds the producer's limit.
     #[error(
-        "a record of {bytes} bytes for topic {topic} does not fit in a batch of {bytes_max}: raise batch_bytes or split it"
+        "a record of {bytes} bytes for topic {topic} exceeds the producer's limit of {bytes_max}: raise record_bytes_max, and the topic's max.message.bytes if needed, or split the record"
     )]
     RecordTooLarge {
         /// The topic's name.
@@ -131,13 +131,14 @@ pub enum SendError {
         waited_ms: u64,
         /// Whether the record may have been stored nevertheless.
         maybe_stored: bool,
-        /// The last error as text.
-        last: String,
+        /// The last error.
+        last: DeliveryError,
     },
     /// The record may have been stored or not. It was not sent again, because that could duplicate
     /// or reorder records.
     #[error(
-        "partition {partition} of topic {topic}: the record may be stored or not ({reason}); read before sending again"
+        "partition {partition} of topic {topic}: the record may be stored or not ({}{reason}); read before sending again",
+        if matches!(reason, DeliveryError::Refused { .. } | DeliveryError::Call(_)) { "an earlier attempt had no response, and the last one was refused: " } else { "" }
     )]
     OutcomeUnknown {
         /// The topic's name.
@@ -145,7 +146,7 @@ pub enum SendError {
         /// The partition.
         partition: PartitionIndex,
         /// The cause.
-        reason: String,
+        reason: DeliveryError,
     },
 }
 
@@ -158,6 +159,26 @@ fn why_not(waited_ms: u64, last: &CallError) -> String {
 }
 
 impl SendError {
+    /// Whether sending the record again may succeed. If it [may be stored](Self::maybe_stored),
+    /// that can duplicate it.
+    pub fn is_temporary(&self) -> bool {
+        match self {
+            Self::TopicReplaced { .. }
+            | Self::MemoryFull { .. }
+            | Self::TransactionFailed
+            | Self::DeadlinePassed { .. } => true,
+            Self::NoMetadata { last, .. } | Self::NoProducerId { last, .. } => last.is_temporary(),
+            Self::Refused { code, .. } => code.is_retriable(),
+            Self::OutcomeUnknown { reason, .. } => reason.is_temporary(),
+            Self::Config(_)
+            | Self::Closed
+            | Self::UnknownTopic { .. }
+            | Self::UnknownPartition { .. }
+            | Self::UnknownPartitioning { .. }
+            | Self::RecordTooLarge { .. } => false,
+        }
+    }
+
     /// The fact that the error code does not tell, if there is one.
     pub fn detail(&self) -> Option<RefusalDetail> {
         match self {
@@ -198,4 +219,19 @@ pub struct FlushError {
     pub batches_failed: u64,
     /// The first failure.
     pub first: SendError,
+}
+
+impl FlushError {
+    /// Whether the first failure is [temporary](SendError::is_temporary).
+    pub fn is_temporary(&self) -> bool {
+        self.first.is_temporary()
+    }
+
+    /// Adds a failed batch to `failures`.
+    pub(crate) fn add(failures: &mut Option<Self>, records: u32, error: &SendError) {
+        let first = || Self { records_failed: 0, batches_failed: 0, first: error.clone() };
+        let failures = failures.get_or_insert_with(first);
+        failures.records_failed += u64::from(records);
+        failures.batches_failed += 1;
+    }
 }

@@ -62,7 +62,7 @@ pub(crate) struct Accumulator {
     pub(crate) opened: Notify,
     pub(crate) memory: Memory,
     /// Delivery statistics.
-    pub(super) counters: Counters,
+    pub(super) counters: Arc<Counters>,
     /// Builders with buffers and codecs for later batches, least recently used first.
     spare: Mutex<VecDeque<BatchBuilder>>,
     /// The limit of `spare`: the builders hold no more memory than the records that may be
@@ -97,7 +97,7 @@ impl Accumulator {
             wake: Notify::new(),
             opened: Notify::new(),
             memory: Memory::new(options.memory_bytes_max),
-            counters: Counters::default(),
+            counters: Arc::default(),
             spare: Mutex::default(),
             spare_max: (options.memory_bytes_max / options.batch_bytes)
                 .clamp(*SPARE_MAX.start(), *SPARE_MAX.end()),
@@ -194,7 +194,7 @@ impl Accumulator {
         }
         let length = |field: Option<&[u8]>| field.map_or(0, <[u8]>::len);
         let headers = record.headers.iter();
-        let headers = headers.map(|(name, value)| name.len() + length(*value) + 20);
+        let headers = headers.map(|header| header.key.len() + length(header.value) + 20);
         let bytes = length(record.key) + length(record.value) + headers.sum::<usize>();
         let bytes = bytes + RECORD_OVERHEAD_BYTES;
         if bytes + thalweg_protocol::batch::HEADER_BYTES > self.record_bytes_max {
@@ -350,7 +350,7 @@ impl Accumulator {
                 return Err(Blocked::MemoryFull);
             }
             let taken =
-                open.builder.try_append(timestamp, record.key, record.value, &record.headers);
+                open.builder.try_append_with(timestamp, record.key, record.value, &record.headers);
             if taken.is_some() {
                 return Ok(());
             }
@@ -385,7 +385,7 @@ impl Accumulator {
             reserved_bytes,
         });
         open.builder
-            .try_append(timestamp, record.key, record.value, &record.headers)
+            .try_append_with(timestamp, record.key, record.value, &record.headers)
             .expect("an empty batch holds any record within the limit");
         buffer.backlog.fetch_add(1, Ordering::Relaxed);
         self.notify_sender(buffer, batches);

@@ -9,10 +9,9 @@ use thalweg_protocol::{Offset, Sequence, TimestampMs};
 
 use super::accumulator::Accumulator;
 use super::buffer::{OpenBatch, PartitionBuffer};
-use super::receipt::{BatchOutcome, Delivered};
+use super::receipt::BatchOutcome;
 use super::sequence::ProducerIdentity;
 use crate::clock::Instant;
-use crate::error::SendError;
 
 /// A finished batch.
 #[derive(Debug)]
@@ -59,14 +58,8 @@ impl Batch {
         self
     }
 
-    /// Resolves the receipts and releases the memory.
-    pub(crate) fn resolve(
-        &self,
-        result: Result<Delivered, SendError>,
-        buffer: &PartitionBuffer,
-        accumulator: &Accumulator,
-    ) {
-        self.outcome.resolve(result);
+    /// Releases the memory of a resolved batch.
+    pub(crate) fn release(&self, buffer: &PartitionBuffer, accumulator: &Accumulator) {
         accumulator.memory.release(self.reserved_bytes);
         buffer.backlog.fetch_sub(1, Ordering::Relaxed);
     }

@@ -51,7 +51,7 @@ impl ProducerBuilder {
         self
     }
 
-    /// The compression codec; default none.
+    /// The compression codec; default none. Zstd needs the default feature `zstd`.
     pub const fn compression(mut self, compression: Compression) -> Self {
         self.options.compression = compression;
         self
@@ -123,6 +123,14 @@ impl ProducerBuilder {
     /// number of batches that a partition remembers of each producer.
     pub const fn in_flight_max(mut self, batches: usize) -> Self {
         self.options.in_flight_max = batches;
+        self
+    }
+
+    /// Discards undelivered records when the last clone is dropped, and logs failures only at
+    /// `DEBUG`. This suits a program that awaits each receipt, and whose cancelled work must not go
+    /// on.
+    pub const fn discard_on_drop(mut self) -> Self {
+        self.options.discards_on_drop = true;
         self
     }
 

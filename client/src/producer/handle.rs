@@ -1,6 +1,7 @@
 //! The handle of a producer.
 
 use std::fmt;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -11,20 +12,25 @@ use tokio::time::timeout_at;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::accumulator::{Accumulator, Blocked};
+use super::metrics::ProducerMetrics;
 use super::options::ProducerOptions;
-use super::receipt::{Receipt, Receipts, all_done};
+use super::receipt::{Receipt, Receipts, SendAllError, all_done};
 use super::sender::{Failures, Sender, SenderCommand};
 use super::stats::ProducerStats;
 use crate::client::Client;
 use crate::clock::{Instant, millis, now};
-use crate::error::{CallError, ConfigError, FlushError, SendError};
+use crate::error::{CallError, ConfigError, DeliveryError, FlushError, SendError};
 use crate::record::Record;
 use crate::router::{Router, TargetBroker, UNKNOWN_TOPIC_GRACE};
 
 /// Publishes records: in order for each partition and exactly once, despite failures.
 ///
-/// Cheap to clone; all clones share batches and memory. Dropping the last clone ends the producer,
-/// and undelivered records are lost: call [`Self::close`] to wait for them.
+/// Cheap to clone; all clones share batches and memory. After the last clone is dropped, the
+/// producer delivers its remaining records in the background. The end of the runtime or the process
+/// loses them, so await [`Self::close`] before `main` returns.
+///
+/// Records that cannot be delivered are counted in [`Self::stats`], and logged as a warning at most
+/// every ten seconds.
 ///
 /// ```no_run
 /// # async fn example(client: thalweg_client::Client) -> Result<(), Box<dyn std::error::Error>> {
@@ -50,7 +56,7 @@ struct Shared {
     accumulator: Arc<Accumulator>,
     failures: Arc<Failures>,
     commands: mpsc::Sender<SenderCommand>,
-    /// Ends the sender's task when the last handle is dropped.
+    /// Tells the sender's task when the last handle is dropped.
     _stop: DropGuard,
 }
 
@@ -109,22 +115,22 @@ impl Producer {
     /// records for one partition share one lock. Records of concurrent callers may be stored in
     /// between.
     ///
-    /// An error concerns the first record that was not accepted. The records before it will be
-    /// delivered.
-    pub async fn send_all<'r>(
-        &self,
-        records: impl IntoIterator<Item = Record<'r>>,
-    ) -> Result<Receipts, SendError> {
+    /// An error has the index of the first record that was not accepted, and the receipts of the
+    /// records before it, which will be delivered.
+    // Boxed: with the iterator's type in the future, the compiler cannot prove that a task is
+    // `Send` if a closure borrows the records.
+    pub fn send_all<'a, 'r: 'a>(
+        &'a self,
+        records: impl IntoIterator<Item = Record<'r>, IntoIter: Send + 'a>,
+    ) -> Pin<Box<dyn Future<Output = Result<Receipts, SendAllError>> + Send + 'a>> {
         let mut records = records.into_iter();
-        let mut receipts = Receipts::default();
-        loop {
-            let waiting = self.shared.accumulator.try_append_all(&mut records, &mut receipts)?;
-            let Some(record) = waiting else {
-                return Ok(receipts);
-            };
-            let receipt = self.shared.send_slowly(&record).await?;
-            receipts.add(&receipt.outcome, receipt.delta);
-        }
+        Box::pin(async move {
+            let mut receipts = Receipts::default();
+            match self.shared.append_all(&mut records, &mut receipts).await {
+                Ok(()) => Ok(receipts),
+                Err(error) => Err(SendAllError::new(receipts, error)),
+            }
+        })
     }
 
     /// Appends a record without waiting. `None` means that the record was not accepted and
@@ -146,9 +152,15 @@ impl Producer {
         self.shared.accumulator.counters.read(self.memory_bytes())
     }
 
+    /// A handle from which another task can read [the statistics](Self::stats), also after the
+    /// producer has ended.
+    pub fn metrics(&self) -> ProducerMetrics {
+        ProducerMetrics::new(&self.shared.router.options().client_name, &self.shared.accumulator)
+    }
+
     /// The error of the latest failed attempt to deliver a batch, even if a later attempt
     /// succeeded. Useful to report when records wait for unusually long.
-    pub fn last_error(&self) -> Option<String> {
+    pub fn last_error(&self) -> Option<DeliveryError> {
         self.shared.accumulator.counters.last_error()
     }
 
@@ -175,6 +187,18 @@ impl Producer {
 }
 
 impl Shared {
+    async fn append_all(
+        &self,
+        records: &mut (dyn Iterator<Item = Record<'_>> + Send),
+        receipts: &mut Receipts,
+    ) -> Result<(), SendError> {
+        while let Some(waiting) = self.accumulator.try_append_all(records, receipts)? {
+            let receipt = self.send_slowly(&waiting).await?;
+            receipts.add(&receipt.outcome, receipt.delta);
+        }
+        Ok(())
+    }
+
     async fn flush(&self) -> Result<(), FlushError> {
         let (reply, outcomes) = oneshot::channel();
         if self.commands.send(SenderCommand::Flush(reply)).await.is_ok()

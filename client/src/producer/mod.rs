@@ -5,7 +5,7 @@
 //! chooses leaders.
 //!
 //! Invariants: a partition's batches are stored in the order of their records, each exactly once;
-//! every receipt is resolved by the delivery deadline.
+//! every receipt is resolved by the delivery deadline; every failed record is counted and logged.
 
 mod accumulator;
 mod batch;
@@ -14,6 +14,7 @@ mod buffer;
 mod builder;
 mod handle;
 mod memory;
+mod metrics;
 mod options;
 mod partitioner;
 mod receipt;
@@ -25,7 +26,8 @@ mod topics;
 
 pub use builder::ProducerBuilder;
 pub use handle::Producer;
+pub use metrics::ProducerMetrics;
 pub(crate) use options::ProducerOptions;
 pub(crate) use partitioner::of_key as partition_of_key;
-pub use receipt::{Delivered, Receipt, Receipts};
+pub use receipt::{Delivered, Receipt, Receipts, SendAllError};
 pub use stats::ProducerStats;

@@ -16,7 +16,7 @@ pub(crate) struct ProducerOptions {
     pub(crate) compression: Compression,
     pub(crate) linger: Option<Duration>,
     pub(crate) batch_bytes: usize,
-    /// Counts only if it is above `batch_bytes`.
+    /// 0 stands for `batch_bytes`.
     pub(crate) record_bytes_max: usize,
     pub(crate) memory_bytes_max: usize,
     pub(crate) delivery_timeout: Duration,
@@ -26,7 +26,8 @@ pub(crate) struct ProducerOptions {
     pub(crate) in_flight_max: usize,
     /// With an id, the producer gets its identity from the transaction and never renews it.
     pub(crate) transactional_id: Option<String>,
-    pub(crate) transaction_timeout: Duration,
+    pub(crate) transaction_timeout: Option<Duration>,
+    pub(crate) discards_on_drop: bool,
 }
 
 impl Default for ProducerOptions {
@@ -44,7 +45,8 @@ impl Default for ProducerOptions {
             send_timeout: Duration::from_mins(1),
             in_flight_max: IN_FLIGHT_MAX,
             transactional_id: None,
-            transaction_timeout: Duration::from_mins(1),
+            transaction_timeout: None,
+            discards_on_drop: false,
         }
     }
 }
@@ -68,6 +70,10 @@ impl ProducerOptions {
         self.transactional_id.is_some()
     }
 
+    pub(crate) fn transaction_timeout(&self) -> Duration {
+        self.transaction_timeout.unwrap_or(Duration::from_mins(1))
+    }
+
     pub(crate) fn check(&self) -> Result<(), ConfigError> {
         if self.is_transactional() && !self.is_idempotent() {
             return Err(ConfigError::TransactionsNeedIdempotence);
@@ -79,6 +85,7 @@ impl ProducerOptions {
             };
             return Err(ConfigError::IdempotenceNeedsAcksAll { acks });
         }
+        ConfigError::check_codec(self.compression)?;
         let bytes = |bytes: usize| u64::try_from(bytes).unwrap_or(u64::MAX);
         in_range("batch_bytes", bytes(self.batch_bytes), 1024, BATCH_BYTES_MAX)?;
         in_range("record_bytes_max", bytes(self.record_bytes_max), 0, BATCH_BYTES_MAX)?;
@@ -92,11 +99,32 @@ impl ProducerOptions {
         if let Some(id) = &self.transactional_id {
             in_range("transactional (bytes of its id)", bytes(id.len()), 1, ID_BYTES_MAX)?;
         }
-        duration("transaction_timeout", self.transaction_timeout, 1)?;
+        duration("transaction_timeout", self.transaction_timeout(), 1)?;
         duration("linger", self.linger.unwrap_or_default(), 0)?;
         duration("storage_full_timeout", self.storage_full_timeout.unwrap_or_default(), 0)?;
         duration("send_timeout", self.send_timeout, 1)?;
-        duration("delivery_timeout", self.delivery_timeout, 1)
+        duration("delivery_timeout", self.delivery_timeout, 1)?;
+        self.refuse_ignored()
+    }
+
+    fn refuse_ignored(&self) -> Result<(), ConfigError> {
+        let ignored = |option, reason| Err(ConfigError::Ignored { option, reason });
+        if self.transaction_timeout.is_some() && !self.is_transactional() {
+            return ignored("transaction_timeout", "call `transactional` instead of `build`");
+        }
+        if (1..self.batch_bytes).contains(&self.record_bytes_max) {
+            let reason = "it only admits records above `batch_bytes`; lower that option instead";
+            return ignored("record_bytes_max", reason);
+        }
+        match self.storage_full_timeout {
+            Some(_) if self.acks == Acks::None => {
+                ignored("storage_full_timeout", "with `Acks::None`, no broker reports a full disk")
+            }
+            Some(timeout) if timeout > self.delivery_timeout => {
+                ignored("storage_full_timeout", "`delivery_timeout` ends first; raise that, too")
+            }
+            _ => Ok(()),
+        }
     }
 }
 

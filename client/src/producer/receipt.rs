@@ -135,7 +135,7 @@ impl Span {
 
 /// A future that resolves to the position of one stored record.
 ///
-/// Resolves by the delivery deadline, or when the producer is dropped. It may be dropped: the
+/// Resolves by the delivery deadline, even if the producer is dropped. It may be dropped: the
 /// record is delivered anyway, and [`Producer::flush`](crate::Producer::flush) reports failures.
 #[must_use = "await it to know whether the record is stored, or drop it and flush later"]
 pub struct Receipt {
@@ -267,6 +267,38 @@ impl Future for Receipts {
             self.spans.splice(known..=known, parts);
         }
         Poll::Ready(Ok(()))
+    }
+}
+
+/// [`Producer::send_all`](crate::Producer::send_all) has not accepted a record, and has not tried
+/// the later records. The earlier records are delivered, so continue at `index`.
+#[derive(Debug, thiserror::Error)]
+#[error("the record at index {index} was not accepted: {error}")]
+#[non_exhaustive]
+pub struct SendAllError {
+    /// The position of the record, from 0.
+    pub index: usize,
+    /// The reason.
+    pub error: Box<SendError>,
+    /// The receipts of the earlier records.
+    pub receipts: Receipts,
+}
+
+impl SendAllError {
+    pub(super) fn new(receipts: Receipts, error: SendError) -> Self {
+        let index = usize::try_from(receipts.records).unwrap_or(usize::MAX);
+        Self { index, error: Box::new(error), receipts }
+    }
+
+    /// Whether the record may be accepted later.
+    pub fn is_temporary(&self) -> bool {
+        self.error.is_temporary()
+    }
+}
+
+impl From<SendAllError> for SendError {
+    fn from(error: SendAllError) -> Self {
+        *error.error
     }
 }
 

@@ -11,6 +11,7 @@
 
 mod broker;
 mod dispatch;
+mod ending;
 mod expiry;
 mod failover;
 mod identity;
@@ -22,7 +23,7 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use thalweg_protocol::native::{InitProducerResponse, ProduceResponse};
 use thalweg_protocol::{LeaderEpoch, ProducerPair, TopicId};
@@ -35,10 +36,10 @@ use super::accumulator::Accumulator;
 use super::batch::Batch;
 use super::buffer::PartitionBuffer;
 use super::options::ProducerOptions;
-use super::receipt::BatchOutcome;
+use super::receipt::{BatchOutcome, all_done};
 use super::sequence::{InflightBatches, ProducerIdentity};
 use crate::clock::{Instant, now};
-use crate::error::{AdminError, CallError, FlushError, SendError};
+use crate::error::{AdminError, CallError, DeliveryError, FlushError, SendError};
 use crate::metadata::CachedMetadata;
 use crate::retry::Backoff;
 use crate::router::{Refresh, RefreshStep, Router};
@@ -77,7 +78,7 @@ struct PartitionQueue {
     missing_since: Option<Instant>,
     /// Whether a broker has acknowledged a batch, which shows that this client may write here.
     is_acknowledged: bool,
-    last_error: String,
+    last_error: Option<DeliveryError>,
 }
 
 /// Failures since the last flush.
@@ -86,14 +87,7 @@ pub(super) struct Failures(Mutex<Option<FlushError>>);
 
 impl Failures {
     pub(super) fn add(&self, records: u32, error: &SendError) {
-        let mut failures = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let failures = failures.get_or_insert_with(|| FlushError {
-            records_failed: 0,
-            batches_failed: 0,
-            first: error.clone(),
-        });
-        failures.records_failed += u64::from(records);
-        failures.batches_failed += 1;
+        FlushError::add(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner), records, error);
     }
 
     pub(super) fn take(&self) -> Option<FlushError> {
@@ -127,7 +121,10 @@ pub(super) struct Sender {
     turn_began: Instant,
     /// The latest time of the next turn.
     wake_at: Instant,
-    last_error: String,
+    /// The failures since the last line of the log.
+    unlogged: Option<FlushError>,
+    next_log: Instant,
+    last_error: Option<DeliveryError>,
 }
 
 /// The longest wait when nothing is due.
@@ -163,15 +160,18 @@ impl Sender {
             next_expiry: started_at + IDLE,
             turn_began: started_at,
             wake_at: started_at,
-            last_error: String::new(),
+            unlogged: None,
+            next_log: started_at,
+            last_error: None,
         }
     }
 
-    /// Runs until the producer's last handle is dropped.
+    /// Runs until the producer's last handle is dropped, and its remaining batches are resolved.
     pub(super) async fn run(mut self) {
         let accumulator = self.accumulator.clone();
         let stop = self.stop.clone();
         let mut stopped = pin!(stop.cancelled());
+        let mut remaining = None;
         let mut timer = pin!(sleep_until(self.wake_at));
         loop {
             self.work();
@@ -181,7 +181,13 @@ impl Sender {
                 timer.as_mut().reset(self.wake_at);
             }
             tokio::select! {
-                () = stopped.as_mut() => break,
+                () = stopped.as_mut(), if remaining.is_none() => {
+                    if self.options.discards_on_drop {
+                        break;
+                    }
+                    remaining = Some(Box::pin(all_done(self.seal())));
+                }
+                Some(()) = OptionFuture::from(remaining.as_mut()) => break,
                 () = accumulator.wake.notified() => {}
                 () = accumulator.opened.notified(), if self.awaits_open_batches() => {}
                 Some(event) = self.events.next(), if !self.events.is_empty() => {
@@ -195,7 +201,6 @@ impl Sender {
                 () = timer.as_mut() => {}
             }
         }
-        self.abandon();
     }
 
     /// Does everything that is possible without waiting.
@@ -212,6 +217,7 @@ impl Sender {
         self.watch_silence(now);
         self.identify();
         self.refresh(now);
+        self.log_failures_when_due(now);
         self.wake_at = self.wake_at.min(self.next_expiry);
         if !self.marked.is_empty() {
             // This turn itself caused changes, such as a failed request or a replaced topic.
@@ -239,7 +245,7 @@ impl Sender {
                 leader: None,
                 missing_since: None,
                 is_acknowledged: false,
-                last_error: String::new(),
+                last_error: None,
             });
         }
     }
@@ -265,25 +271,27 @@ impl Sender {
     fn handle_command(&mut self, command: SenderCommand) {
         match command {
             SenderCommand::Flush(reply) => {
-                self.take_changed(now());
-                let mut outcomes = Vec::new();
-                for index in &self.active {
-                    let Some(queue) = self.queues.get(index) else {
-                        continue;
-                    };
-                    outcomes.extend(queue.buffer.seal());
-                    let numbered = queue.inflight.batches().chain(&queue.requeued);
-                    outcomes.extend(numbered.map(|batch| batch.outcome.clone()));
-                }
-                self.mark_all();
                 // The caller may have stopped waiting.
-                let _ = reply.send(outcomes);
+                let _ = reply.send(self.seal());
             }
             SenderCommand::BeginTransaction(pair, reply) => {
                 self.adopt(ProducerIdentity { producer: pair.id, epoch: pair.epoch });
                 let _ = reply.send(());
             }
         }
+    }
+
+    /// Closes all open batches. Returns the outcomes of all unresolved batches.
+    fn seal(&mut self) -> Vec<Arc<BatchOutcome>> {
+        self.take_changed(now());
+        let mut outcomes = Vec::new();
+        for queue in self.active.iter().filter_map(|index| self.queues.get(index)) {
+            outcomes.extend(queue.buffer.seal());
+            let numbered = queue.inflight.batches().chain(&queue.requeued);
+            outcomes.extend(numbered.map(|batch| batch.outcome.clone()));
+        }
+        self.mark_all();
+        outcomes
     }
 
     /// Refreshes the metadata if it is old or a leader is unknown.
@@ -319,7 +327,7 @@ impl Sender {
                     }
                 }
             }
-            Err(error) => self.last_error = error.to_string(),
+            Err(error) => self.last_error = Some(DeliveryError::Call(error)),
         }
     }
 
@@ -329,28 +337,6 @@ impl Sender {
             if broker.is_unreachable && self.router.pool().is_back(address) {
                 broker.is_unreachable = false;
                 broker.retry_at = None;
-            }
-        }
-    }
-
-    /// Resolves all receipts after the producer was dropped.
-    fn abandon(&mut self) {
-        let buffers = self.accumulator.close();
-        for buffer in &buffers {
-            while let Some(batch) = buffer.take() {
-                batch.outcome.resolve(Err(SendError::Closed));
-            }
-        }
-        for queue in self.queues.values() {
-            for batch in queue.inflight.batches() {
-                batch.outcome.resolve(Err(SendError::OutcomeUnknown {
-                    topic: queue.buffer.topic.to_string(),
-                    partition: queue.buffer.partition,
-                    reason: "the producer was dropped before the response came".to_owned(),
-                }));
-            }
-            for batch in &queue.requeued {
-                batch.outcome.resolve(Err(SendError::Closed));
             }
         }
     }

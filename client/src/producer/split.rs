@@ -59,8 +59,7 @@ impl Batch {
 
 /// False if the batch is full.
 fn append(builder: &mut BatchBuilder, record: &RecordRef<'_>) -> bool {
-    let headers = record.headers.iter().map(|header| (header.key_text(), header.value));
-    let headers: Vec<_> = headers.collect();
+    let headers: Vec<_> = record.headers.iter().collect();
     builder.try_append_with(record.timestamp, record.key, record.value, &headers).is_some()
 }
 

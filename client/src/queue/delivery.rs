@@ -72,6 +72,13 @@ pub struct LockReceipt {
 #[non_exhaustive]
 pub struct InvalidReceipt;
 
+impl InvalidReceipt {
+    /// Always false: the same text fails again.
+    pub const fn is_temporary(&self) -> bool {
+        false
+    }
+}
+
 /// The decision of a worker about a record that it has locked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]

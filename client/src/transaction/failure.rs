@@ -3,8 +3,9 @@
 
 use thalweg_protocol::ErrorCode;
 
+use super::error::{TransactionCause, TransactionError};
 use crate::consumer::CommitError;
-use crate::error::{AdminError, RefusalDetail, SendError, TransactionError};
+use crate::error::{AdminError, RefusalDetail, SendError};
 
 /// The error for a failed request to the coordinator, if the transaction is certainly not
 /// committed.
@@ -13,35 +14,36 @@ pub(super) fn of_coordinator(id: &str, error: &AdminError) -> TransactionError {
         AdminError::Refused { code: ErrorCode::ProducerFenced, message, .. } => {
             TransactionError::Fenced { id: id.to_owned(), reason: message.clone() }
         }
-        _ => by_code(id, error.code(), error.to_string(), error.detail()),
+        _ => {
+            by_code(id, error.code(), TransactionCause::Coordinator(error.clone()), error.detail())
+        }
     }
 }
 
 pub(super) fn of_record(id: &str, error: &SendError) -> TransactionError {
+    let reason = TransactionCause::Record(error.clone());
     match error {
         SendError::Config(error) => error.clone().into(),
         SendError::RecordTooLarge { .. }
         | SendError::UnknownPartitioning { .. }
         | SendError::UnknownTopic { .. }
-        | SendError::UnknownPartition { .. } => {
-            refused(id, error.code(), error.to_string(), error.detail())
-        }
-        _ => by_code(id, error.code(), error.to_string(), error.detail()),
+        | SendError::UnknownPartition { .. } => refused(id, error.code(), reason, error.detail()),
+        _ => by_code(id, error.code(), reason, error.detail()),
     }
 }
 
 pub(super) fn of_offsets(id: &str, error: &CommitError) -> TransactionError {
-    by_code(id, error.code(), error.to_string(), error.detail())
+    by_code(id, error.code(), TransactionCause::Offsets(error.clone()), error.detail())
 }
 
 fn by_code(
     id: &str,
     code: Option<ErrorCode>,
-    reason: String,
+    reason: TransactionCause,
     detail: Option<RefusalDetail>,
 ) -> TransactionError {
     if code.is_none_or(is_temporary) {
-        TransactionError::Aborted { id: id.to_owned(), reason }
+        TransactionError::aborted(id, reason)
     } else {
         refused(id, code, reason, detail)
     }
@@ -50,10 +52,10 @@ fn by_code(
 fn refused(
     id: &str,
     code: Option<ErrorCode>,
-    reason: String,
+    reason: TransactionCause,
     detail: Option<RefusalDetail>,
 ) -> TransactionError {
-    TransactionError::Refused { id: id.to_owned(), code, reason, detail }
+    TransactionError::Refused { id: id.to_owned(), code, reason: Box::new(reason), detail }
 }
 
 /// Whether a new transaction may succeed. An old epoch comes from a timeout or from a newer

@@ -3,10 +3,10 @@
 use std::fmt;
 use std::marker::PhantomData;
 
+use super::error::{TransactionCause, TransactionError};
 use super::failure;
 use super::session::Session;
 use crate::consumer::{Consumer, Positions};
-use crate::error::TransactionError;
 use crate::producer::{Producer, Receipt};
 use crate::record::Record;
 
@@ -151,8 +151,7 @@ impl<'a, C> Transaction<'a, C> {
 
     fn check(&self) -> Result<(), TransactionError> {
         if self.is_sending {
-            let reason = "a call of `send` was cancelled, so its record is missing".to_owned();
-            return Err(TransactionError::Aborted { id: self.id().to_owned(), reason });
+            return Err(TransactionError::aborted(self.id(), TransactionCause::SendCancelled));
         }
         self.failure.clone().map_or(Ok(()), Err)
     }

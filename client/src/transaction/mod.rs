@@ -9,10 +9,12 @@
 //! transaction begins while the outcome of a commit is unknown.
 
 mod coordinator;
+mod error;
 mod failure;
 mod handle;
 mod producer;
 mod session;
 
+pub use error::{TransactionCause, TransactionError};
 pub use handle::Transaction;
 pub use producer::TransactionalProducer;

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use super::error::{TransactionCause, TransactionError};
 use super::handle::Transaction;
 use super::session::Session;
 use crate::consumer::Consumer;
-use crate::error::{ConfigError, TransactionError};
+use crate::error::ConfigError;
 use crate::producer::{ProducerBuilder, ProducerStats};
 
 /// The default linger time. A commit ends it, so a small transaction needs one request for each
@@ -17,7 +18,7 @@ impl ProducerBuilder {
     /// The time after its first write at which the coordinator aborts a transaction; default 60 s.
     /// If the producer dies and none takes over its id, readers wait this long.
     pub const fn transaction_timeout(mut self, timeout: Duration) -> Self {
-        self.options.transaction_timeout = timeout;
+        self.options.transaction_timeout = Some(timeout);
         self
     }
 
@@ -30,6 +31,8 @@ impl ProducerBuilder {
         id: impl Into<String>,
     ) -> Result<TransactionalProducer, TransactionError> {
         self.options.linger.get_or_insert(LINGER);
+        // An abort drops the producer, and the transaction reports each failure.
+        self.options.discards_on_drop = true;
         let session = Session::start(self.client, self.options, id.into()).await?;
         Ok(TransactionalProducer { session })
     }
@@ -59,6 +62,10 @@ impl TransactionalProducer {
     /// The transactional id.
     pub fn id(&self) -> &str {
         self.session.id()
+    }
+
+    pub(crate) fn transaction_timeout(&self) -> Duration {
+        self.session.timeout()
     }
 
     /// Statistics of the batches since the last abort.
@@ -117,9 +124,8 @@ impl TransactionalProducer {
             // This producer has no commit with an unknown outcome, so the consumer comes from
             // another producer.
             Err(error) => {
-                let id = transaction.id().to_owned();
-                let reason = error.to_string();
-                Err(TransactionError::Unknown { id, reason, can_retry: false })
+                let reason = TransactionCause::Consumer(error);
+                Err(TransactionError::unknown(transaction.id(), reason, false))
             }
         }
     }

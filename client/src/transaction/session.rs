@@ -21,10 +21,11 @@ use thalweg_protocol::native::TransactionalWriter;
 use tokio::runtime::Handle;
 
 use super::coordinator::TransactionCoordinatorClient;
+use super::error::{TransactionCause, TransactionError};
 use super::failure;
 use crate::client::Client;
 use crate::consumer::CommitOutcome;
-use crate::error::{AdminError, TransactionError};
+use crate::error::AdminError;
 use crate::producer::{Producer, ProducerOptions, ProducerStats};
 
 #[derive(Debug)]
@@ -69,7 +70,7 @@ impl Session {
         options.check()?;
         let router = client.router().clone();
         let mut coordinator =
-            TransactionCoordinatorClient::new(router, id, options.transaction_timeout);
+            TransactionCoordinatorClient::new(router, id, options.transaction_timeout());
         if let Err(error) = coordinator.init().await {
             return Err(failure::of_coordinator(coordinator.id(), &error));
         }
@@ -87,6 +88,10 @@ impl Session {
 
     pub(super) fn id(&self) -> &str {
         self.coordinator.id()
+    }
+
+    pub(super) fn timeout(&self) -> std::time::Duration {
+        self.options.transaction_timeout()
     }
 
     pub(super) fn stats(&self) -> ProducerStats {
@@ -120,7 +125,7 @@ impl Session {
             State::Ready => return Ok(()),
             State::Open => self.producer = None,
             State::Committing { .. } => {
-                return Err(self.unknown("its commit has no response yet".to_owned(), true));
+                return Err(self.unknown(TransactionCause::CommitUnanswered, true));
             }
             State::Over(error) => return Err(error.clone()),
         }
@@ -184,7 +189,7 @@ impl Session {
                 return Ok(());
             }
             Err(refusal @ AdminError::Refused { .. }) => refusal,
-            Err(error) => return Err(self.unknown(error.to_string(), true)),
+            Err(error) => return Err(self.unknown(TransactionCause::Coordinator(error), true)),
         };
         self.producer = None;
         // A refusal proves the abort only if no earlier copy of the request may have committed, and
@@ -201,13 +206,10 @@ impl Session {
             self.aborted(response)?;
         }
         Err(match refusal.code() {
-            Some(ErrorCode::ProducerFenced) => TransactionError::Aborted {
-                id: self.id().to_owned(),
-                reason: format!(
-                    "the coordinator has aborted the transaction; its timeout is {} ms",
-                    self.options.transaction_timeout.as_millis()
-                ),
-            },
+            Some(ErrorCode::ProducerFenced) => {
+                let reason = TransactionCause::TimedOut(self.options.transaction_timeout());
+                TransactionError::aborted(self.id(), reason)
+            }
             _ => failure::of_coordinator(self.id(), &refusal),
         })
     }
@@ -216,14 +218,9 @@ impl Session {
         match self.latest {
             Some(Marker::Commit) => Ok(()),
             Some(Marker::Abort) => {
-                let id = self.id().to_owned();
-                let reason = "the transaction was aborted".to_owned();
-                Err(TransactionError::Aborted { id, reason })
+                Err(TransactionError::aborted(self.id(), TransactionCause::Aborted))
             }
-            None => {
-                let reason = "only the producer that has requested a commit can repeat it";
-                Err(self.unknown(reason.to_owned(), false))
-            }
+            None => Err(self.unknown(TransactionCause::NotRequested, false)),
         }
     }
 
@@ -238,16 +235,16 @@ impl Session {
             match self.coordinator.init().await {
                 Ok(()) => return Ok(()),
                 Err(AdminError::Refused { .. }) => {}
-                Err(error) => return Err(self.unknown(error.to_string(), true)),
+                Err(error) => return Err(self.unknown(TransactionCause::Coordinator(error), true)),
             }
         }
-        let reason = format!("the commit was refused after it may have succeeded: {refusal}");
+        let reason = TransactionCause::RepetitionRefused(refusal.clone());
         let error = self.unknown(reason, false);
         self.state = State::Over(error.clone());
         Err(error)
     }
 
-    fn unknown(&self, reason: String, can_retry: bool) -> TransactionError {
-        TransactionError::Unknown { id: self.id().to_owned(), reason, can_retry }
+    fn unknown(&self, reason: TransactionCause, can_retry: bool) -> TransactionError {
+        TransactionError::unknown(self.id(), reason, can_retry)
     }
 }

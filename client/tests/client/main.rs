@@ -21,8 +21,11 @@ mod failover_histories;
 mod faults;
 mod find;
 mod groups;
+mod processing;
 mod producer;
 mod recreated;
 mod security;
 #[path = "../support/mod.rs"]
 mod support;
+mod undelivered;
+mod unfinished;

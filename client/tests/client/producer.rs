@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_client::{
-    Acks, AdminError, CallError, Client, ErrorCode, Offset, Record, SendError, TimestampMs,
+    Acks, AdminError, CallError, Client, ConfigError, DeliveryError, ErrorCode, Offset,
+    PasswordMechanism, Record, SendError, StartAt, TimestampMs, Tls,
 };
 use thalweg_harness::until;
 use thalweg_protocol::batch::Batch;
@@ -110,11 +111,72 @@ async fn send_all_error_concerns_first_refused_record() {
     let large = "x".repeat(4096);
     let values = ["first", large.as_str(), "never"];
     let sent = producer.send_all(values.map(|value| Record::to("events").value(value))).await;
-    assert!(matches!(sent, Err(SendError::RecordTooLarge { .. })), "{sent:?}");
-    producer.flush().await.unwrap();
+    let refusal = sent.unwrap_err();
+    assert!(matches!(*refusal.error, SendError::RecordTooLarge { .. }), "{refusal:?}");
+    assert!(refusal.to_string().contains("raise record_bytes_max"), "{refusal}");
+    assert_eq!((refusal.index, refusal.receipts.records(), refusal.is_temporary()), (1, 1, false));
+    refusal.receipts.await.unwrap();
     let stored = cluster.state().topics["events"].partitions[0].batches.clone();
     let batch = Batch::decode(&stored[0]).unwrap();
     assert_eq!((stored.len(), batch.records().unwrap().iter().count()), (1, 1));
+}
+
+#[tokio::test]
+async fn send_all_borrows_records_in_spawned_task() {
+    let cluster = FakeCluster::start_with_events().await;
+    let producer = cluster.client().producer().build().await.unwrap();
+    let task = tokio::spawn(async move {
+        let values = ["a".to_owned(), "b".to_owned()];
+        let records = values.iter().map(|value| Record::to("events").value(value));
+        producer.send_all(records).await?.await
+    });
+    task.await.unwrap().unwrap();
+    assert_eq!(cluster.values("events", 0), [b"a", b"b"]);
+}
+
+#[tokio::test]
+async fn copy_keeps_missing_key_and_all_headers() {
+    let cluster = FakeCluster::start_with_events().await;
+    cluster.create("late", 1);
+    let client = cluster.client();
+    let producer = client.producer().build().await.unwrap();
+    let first_of = async |topic: &str| {
+        let consumer = client.consumer().topic(topic, StartAt::Earliest);
+        consumer.build().await.unwrap().next().await.unwrap().unwrap()
+    };
+    let record = Record::to("events").value("v").header("h", "1").header_null("h");
+    producer.send(record).await.unwrap().await.unwrap();
+    let original = first_of("events").await;
+    producer.send(Record::copy_of(&original).to("late")).await.unwrap().await.unwrap();
+    let copy = first_of("late").await;
+    assert_eq!((copy.key, copy.value, copy.headers.len()), (None, original.value, 2));
+    assert_eq!(copy.headers, original.headers);
+}
+
+#[tokio::test]
+async fn builders_refuse_options_without_effect() {
+    let ignored = |error: ConfigError| match error {
+        ConfigError::Ignored { option, .. } => option,
+        other => panic!("{other}"),
+    };
+    let client = || Client::builder().bootstrap("127.0.0.1:1");
+    for (builder, option) in [
+        (client().mechanism(PasswordMechanism::Plain), "mechanism"),
+        (client().retry_backoff(9 * MS, MS), "retry_backoff"),
+        (client().tls(Tls::new().key_password_file("password")), "key_password_file"),
+    ] {
+        assert_eq!(ignored(builder.build().unwrap_err()), option);
+    }
+    let producer = || client().build().unwrap().producer();
+    for (builder, option) in [
+        (producer().transaction_timeout(LIMIT), "transaction_timeout"),
+        (producer().record_bytes_max(4096), "record_bytes_max"),
+        (producer().acks(Acks::None).storage_full_timeout(MS), "storage_full_timeout"),
+        (producer().delivery_timeout(MS).storage_full_timeout(LIMIT), "storage_full_timeout"),
+    ] {
+        let Err(SendError::Config(error)) = builder.build().await else { panic!("{option}") };
+        assert_eq!(ignored(error), option);
+    }
 }
 
 #[tokio::test]
@@ -333,7 +395,10 @@ async fn receipt_without_broker_ends_at_delivery_deadline() {
     let begun = tokio::time::Instant::now();
     let receipt = producer.send(Record::to("events").value("b")).await.unwrap();
     let error = timeout(LIMIT, receipt).await.expect("the deadline").unwrap_err();
-    assert!(matches!(error, SendError::DeadlinePassed { .. }), "{error}");
+    let is_unreachable =
+        matches!(error, SendError::DeadlinePassed { last: DeliveryError::Call(_), .. });
+    assert!(is_unreachable && error.is_temporary(), "{error:?}");
+    assert!(matches!(producer.last_error(), Some(DeliveryError::Call(_))));
     assert!(begun.elapsed() >= delivery_timeout, "given up early");
     let flushed = producer.flush().await.unwrap_err();
     assert_eq!((flushed.records_failed, flushed.batches_failed), (1, 1));
@@ -369,14 +434,14 @@ async fn close_delivers_everything_and_refuses_records() {
 }
 
 #[tokio::test]
-async fn dropped_producer_resolves_receipts_and_ends_tasks() {
+async fn discarding_producer_resolves_receipts_and_ends_tasks() {
     let cluster = FakeCluster::start_with_events().await;
     let _gate = hold(&cluster);
     let tasks = || tokio::runtime::Handle::current().metrics().num_alive_tasks();
     let before = tasks();
     let client = cluster.client();
     // One batch at a time: the second one waits for the response to the first.
-    let producer = client.producer().in_flight_max(1).build().await.unwrap();
+    let producer = client.producer().in_flight_max(1).discard_on_drop().build().await.unwrap();
     let in_flight = producer.send(Record::to("events").value("a")).await.unwrap();
     until("the request", || requests(&cluster) == 1).await;
     let waiting = producer.send(Record::to("events").value("b")).await.unwrap();

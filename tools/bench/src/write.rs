@@ -119,6 +119,8 @@ async fn producer(plan: &Plan, target: &Target) -> Result<Producer, Failure> {
     let mut builder = target
         .client()?
         .producer()
+        // The records of a cancelled run must not load the next run.
+        .discard_on_drop()
         .acks(plan.acks)
         .compression(plan.compression)
         .batch_bytes(plan.batch_bytes)
@@ -231,8 +233,10 @@ impl Writer {
         let count = usize::try_from(left.min(self.send_many)).unwrap_or(usize::MAX);
         match self.producer.send_all(self.source.records(count)).await {
             Ok(receipts) => tally.sent(receipts.records()),
-            // Records sent before the first failure are not counted.
-            Err(error) => tally.failed(&error),
+            Err(refusal) => {
+                tally.sent += refusal.receipts.records();
+                tally.failed(&refusal.error);
+            }
         }
     }
 

@@ -156,6 +156,9 @@ pub(crate) struct ProduceArgs {
     connect: Connect,
 }
 
+/// The default of `--batch-bytes`.
+const BATCH_BYTES: usize = 1024 * 1024;
+
 impl ProduceArgs {
     /// Publishes all lines.
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
@@ -243,20 +246,21 @@ impl ProduceArgs {
     }
 
     fn producer(&self, client: &Client, topic: &DescribedTopic) -> ProducerBuilder {
+        let batch_bytes = self.batch_bytes.unwrap_or(BATCH_BYTES);
+        let record_bytes_max = publish::record_bytes_max(topic, self.is_compressed());
         let mut builder = client
             .producer()
+            .discard_on_drop()
             .acks(self.acks.into())
             .compression(self.compression.into())
-            .record_bytes_max(publish::record_bytes_max(topic, self.is_compressed()))
+            .batch_bytes(batch_bytes)
+            .record_bytes_max(record_bytes_max.max(batch_bytes))
             .delivery_timeout(self.delivery_timeout)
             // While the broker is down, the producer's memory is full. Wait for free memory as long
             // as for a delivery.
             .send_timeout(self.delivery_timeout);
         if let Some(linger) = self.linger {
             builder = builder.linger(linger);
-        }
-        if let Some(bytes) = self.batch_bytes {
-            builder = builder.batch_bytes(bytes);
         }
         builder
     }

@@ -133,6 +133,7 @@ impl Logins for BrokerLogins {
         &self,
         credentials: Option<RequestCredentials>,
     ) -> BoxFuture<'_, Result<CheckedLogin, HttpError>> {
+        let has_password = matches!(credentials, Some(RequestCredentials::Password { .. }));
         let authorization = credentials.map(|credentials| match credentials {
             RequestCredentials::Password { user, password } => {
                 HttpCredentials::Password { user, password }
@@ -153,8 +154,8 @@ impl Logins for BrokerLogins {
                 });
             };
             let mechanism = match user.hash {
-                ScramHash::Sha256 => PasswordMechanism::ScramSha256,
-                ScramHash::Sha512 => PasswordMechanism::ScramSha512,
+                ScramHash::Sha256 if has_password => PasswordMechanism::ScramSha256,
+                ScramHash::Sha256 | ScramHash::Sha512 => PasswordMechanism::ScramSha512,
             };
             let client = self.clients.logged_in.clone().mechanism(mechanism);
             let admin_password_file = self.clients.admin_password_file.as_deref();

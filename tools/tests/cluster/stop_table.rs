@@ -137,6 +137,7 @@ impl Site {
     /// A producer that repeats refused records for this long.
     async fn producer(&self, timeout: Duration) -> Producer {
         let builder = client_of(&self.broker).producer().compression(Compression::None);
+        let builder = builder.delivery_timeout(DEADLINE);
         builder.linger(Duration::ZERO).storage_full_timeout(timeout).build().await.unwrap()
     }
 

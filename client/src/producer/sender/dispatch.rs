@@ -24,7 +24,7 @@ use super::broker::{InflightRequest, RequestBatch};
 use super::{Event, PartitionQueue, Sender};
 use crate::clock::{Instant, now};
 use crate::connection::{Connection, EncodedResponseBody};
-use crate::error::CallError;
+use crate::error::{CallError, DeliveryError};
 use crate::pool::Lane;
 
 /// How long a batch that is not full waits while others are in flight, without a linger option.
@@ -166,7 +166,8 @@ impl Sender {
         if let Some(error) = failure {
             self.broker_failed(address, &error);
             if let Some(refusal) = error.final_refusal() {
-                self.fail_ready(address, &refusal, error.detail().as_ref());
+                let refusal = DeliveryError::Refused { error: refusal, detail: error.detail() };
+                self.fail_ready(address, &refusal);
             }
         }
     }
@@ -365,12 +366,14 @@ impl Sender {
         let wait_max = self.options.delivery_timeout;
         match connection.begin(&request, wait_max, timeout, answered) {
             Ok(pending) => {
+                let batches = sent.batches.len();
+                let span = tracing::debug_span!("produce", %address, batches, bytes = sent.bytes);
                 if let Some(broker) = self.brokers.get_mut(address) {
                     broker.sent.push(sent);
                 }
                 let connection = connection.clone();
                 let address = address.clone();
-                self.events.push(Box::pin(async move {
+                let answering = async move {
                     let answer = if answered {
                         pending
                             .body()
@@ -382,7 +385,8 @@ impl Sender {
                     };
                     drop(connection);
                     Event::Answered { address, id, answer }
-                }));
+                };
+                self.events.push(Box::pin(tracing::Instrument::instrument(answering, span)));
             }
             Err(error) => self.answered(address, &sent, Err(error)),
         }
@@ -430,8 +434,8 @@ impl Sender {
 
     /// Pauses a broker after a failure and refreshes the metadata.
     pub(super) fn broker_failed(&mut self, address: &Arc<str>, error: &CallError) {
-        self.last_error = error.to_string();
-        self.accumulator.counters.failed(&self.last_error);
+        let last = self.last_error.insert(DeliveryError::Call(error.clone()));
+        self.accumulator.counters.attempt_failed(last);
         self.refresh.want();
         let now = now();
         if let Some(broker) = self.brokers.get_mut(address) {

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{PartitionIndex, TopicId, TopicName};
 
 use super::super::batch::Batch;
@@ -16,9 +15,7 @@ use super::super::buffer::{OpenBatch, PartitionBuffer};
 use super::responses::BatchResult;
 use super::{IDLE, Sender};
 use crate::clock::{Instant, millis, now};
-use crate::error::{RefusalDetail, SendError};
-
-const NO_LEADER: &str = "the partition has no leader, and `thalweg cluster check` says why";
+use crate::error::{DeliveryError, SendError};
 
 /// The interval of deadline checks while batches are unresolved, and so the precision of deadlines.
 pub(super) const SCAN: Duration = Duration::from_millis(100);
@@ -59,8 +56,7 @@ impl Sender {
         }
         for (outcome, records, attempts) in late {
             let error = self.deadline_error(index, attempts, millis(timeout).into(), true);
-            self.failures.add(records, &error);
-            outcome.resolve(Err(error));
+            self.fail_receipts(&outcome, records, error);
         }
         self.execute_expired(index, effects);
         while let Some(batch) = self.pop_requeued(index, expired) {
@@ -74,12 +70,7 @@ impl Sender {
     }
 
     /// Fails the batches that wait for a leader at which TLS or the login has failed for good.
-    pub(super) fn fail_ready(
-        &mut self,
-        address: &Arc<str>,
-        refusal: &ApiError,
-        detail: Option<&RefusalDetail>,
-    ) {
+    pub(super) fn fail_ready(&mut self, address: &Arc<str>, refusal: &DeliveryError) {
         // The last turn may have been before a change of leaders.
         self.assign_to_leaders(now());
         let ready = self.brokers.get_mut(address).map(|broker| std::mem::take(&mut broker.ready));
@@ -93,14 +84,14 @@ impl Sender {
                 }
                 queue.inflight.expire(|_| true, |_| {}, &mut effects);
             }
-            self.execute(index, effects, &BatchResult::Error(refusal.clone(), detail.cloned()));
+            self.execute(index, effects, &BatchResult::Error(refusal.clone()));
             while let Some(batch) = self.pop_requeued(index, |_| true) {
-                let error = self.refused(index, batch.records, refusal, detail.cloned());
+                let error = self.refused(index, batch.records, refusal);
                 self.fail(index, &batch, error);
             }
             while let Some(batch) = self.pop_gathered(index, |_| true) {
                 let records = batch.builder.record_count().unsigned_abs();
-                let error = self.refused(index, records, refusal, detail.cloned());
+                let error = self.refused(index, records, refusal);
                 self.fail_gathered(index, &batch, error);
             }
             self.mark(index);
@@ -124,8 +115,7 @@ impl Sender {
 
     pub(super) fn fail_gathered(&mut self, index: usize, batch: &OpenBatch, error: SendError) {
         let records = batch.builder.record_count().unsigned_abs();
-        self.failures.add(records, &error);
-        batch.outcome.resolve(Err(error));
+        self.fail_receipts(&batch.outcome, records, error);
         self.accumulator.memory.release(batch.reserved_bytes);
         if let Some(queue) = self.queues.get(&index) {
             queue.buffer.backlog.fetch_sub(1, Ordering::Relaxed);
@@ -183,11 +173,7 @@ impl Sender {
         self.active.remove(&index);
         let queue = self.queues.remove(&index);
         for batch in queue.iter().flat_map(|queue| queue.inflight.batches()) {
-            // A batch whose deadline passed in flight was counted then.
-            if !batch.outcome.is_resolved() {
-                self.failures.add(batch.records, error);
-            }
-            batch.outcome.resolve(Err(error.clone()));
+            self.fail_receipts(&batch.outcome, batch.records, error.clone());
             self.accumulator.memory.release(batch.reserved_bytes);
         }
     }
@@ -210,18 +196,14 @@ impl Sender {
         maybe_stored: bool,
     ) -> SendError {
         let (topic, partition) = self.topic_partition(index);
-        let queue = self.queues.get(&index).map(|queue| queue.last_error.as_str());
-        let known = queue.into_iter().chain([self.last_error.as_str()]);
-        let last = known.into_iter().find(|error| !error.is_empty());
-        let silence = if maybe_stored {
-            "no acknowledgement yet; the leader may be waiting for in-sync replicas"
-        } else {
-            "no response from any broker yet"
-        };
-        let last = match (last, self.lacks_leader(index)) {
-            (Some(last), true) => format!("{last}; {NO_LEADER}"),
-            (None, true) => NO_LEADER.to_owned(),
-            (last, false) => last.unwrap_or(silence).to_owned(),
+        let of_queue = self.queues.get(&index).and_then(|queue| queue.last_error.as_ref());
+        let last = match of_queue.or(self.last_error.as_ref()).cloned() {
+            last if self.lacks_leader(index) => {
+                DeliveryError::NoLeader { last: last.map(Box::new) }
+            }
+            Some(last) => last,
+            None if maybe_stored => DeliveryError::NoAcknowledgement,
+            None => DeliveryError::NoResponse,
         };
         SendError::DeadlinePassed { topic, partition, attempts, waited_ms, maybe_stored, last }
     }

@@ -7,13 +7,11 @@
 
 use std::sync::Arc;
 
-use thalweg_protocol::ErrorCode;
-use thalweg_protocol::native::ApiError;
-
 use super::super::sequence::ResponseForBatch;
 use super::Sender;
 use super::responses::BatchResult;
 use crate::clock::{Instant, millis};
+use crate::error::{CallError, DeliveryError};
 use crate::latency::ask_again_after;
 use crate::metadata::CachedMetadata;
 use crate::router::LedPartition;
@@ -79,10 +77,10 @@ impl Sender {
             broker.bytes_in_flight = broker.bytes_in_flight.saturating_sub(sent.bytes);
         }
         self.accumulator.counters.answered(abandoned.len());
-        let message =
-            format!("{address} did not respond for {silent_ms} ms and is not the leader any more");
         tracing::debug!(%address, silent_ms, batches = abandoned.len(), "batches moved from an unresponsive leader");
-        let result = BatchResult::Error(ApiError::new(ErrorCode::OutcomeUnknown, message), None);
+        let waited_ms = u64::from(silent_ms);
+        let error = CallError::TimedOut { address: address.to_string(), api: "Produce", waited_ms };
+        let result = BatchResult::Error(DeliveryError::Call(error));
         for (queue, batch_id) in abandoned {
             self.apply_verdict(
                 queue,

@@ -2,11 +2,11 @@
 //! new epoch. A transactional producer instead gets them with each transaction.
 
 use thalweg_protocol::ErrorCode;
-use thalweg_protocol::native::{InitProducerRequest, InitProducerResponse};
+use thalweg_protocol::native::{ApiError, InitProducerRequest, InitProducerResponse};
 
 use super::super::sequence::ProducerIdentity;
 use super::{Event, PartitionQueue, Sender};
-use crate::error::{AdminError, CallError, SendError};
+use crate::error::{AdminError, CallError, DeliveryError, SendError};
 use crate::router::TargetBroker;
 
 /// The state of the producer's identity.
@@ -110,18 +110,21 @@ impl Sender {
                 self.identity.current = Some(identity);
             }
             // Retried as long as there are records, which have their own deadlines.
-            Err(AdminError::Unreachable { last, .. }) => self.last_error = last.to_string(),
+            Err(AdminError::Unreachable { last, .. }) => {
+                self.last_error = Some(DeliveryError::Call(last));
+            }
             // Another cluster has replaced the one that issued the id: request a new id.
             Err(AdminError::Refused { code: ErrorCode::UnknownProducer, message, .. })
                 if self.identity.newest.is_some() =>
             {
-                self.last_error = message;
+                let error = ApiError::new(ErrorCode::UnknownProducer, message);
+                self.last_error = Some(DeliveryError::refused(error));
                 self.identity.newest = None;
                 self.identity.wanted = true;
             }
             Err(AdminError::Refused { code, message, .. }) => {
-                self.last_error = format!("{message} ({code})");
-                let error = thalweg_protocol::native::ApiError::new(code, message);
+                let error = ApiError::new(code, message);
+                self.last_error = Some(DeliveryError::refused(error.clone()));
                 self.fail_unidentified(&SendError::NoProducerId {
                     waited_ms: 0,
                     last: CallError::Refused {

@@ -15,12 +15,12 @@ use super::super::sequence::{BatchEffect, BatchId, ResponseForBatch};
 use super::broker::InflightRequest;
 use super::{PartitionQueue, Sender};
 use crate::clock::now;
-use crate::error::{CallError, RefusalDetail, SendError};
+use crate::error::{CallError, DeliveryError, RefusalDetail, SendError};
 
 /// The details of a response for one batch, in addition to the verdict.
 pub(super) enum BatchResult {
     Stored(StoredAt),
-    Error(ApiError, Option<RefusalDetail>),
+    Error(DeliveryError),
 }
 
 impl Sender {
@@ -77,8 +77,8 @@ impl Sender {
                 }
                 _ => {
                     let message = "the response does not match the request".to_owned();
-                    let result =
-                        BatchResult::Error(ApiError::new(ErrorCode::Internal, message), None);
+                    let error = ApiError::new(ErrorCode::Internal, message);
+                    let result = BatchResult::Error(DeliveryError::refused(error));
                     self.apply_verdict(
                         queue,
                         batch_id,
@@ -121,7 +121,8 @@ impl Sender {
             queue.pause(error.code);
         }
         let detail = one.refused_record.map(RefusalDetail::of_record);
-        self.apply_verdict(queue, batch_id, verdict, &BatchResult::Error(error, detail));
+        let result = BatchResult::Error(DeliveryError::Refused { error, detail });
+        self.apply_verdict(queue, batch_id, verdict, &result);
     }
 
     /// Handles a request that failed as a whole, possibly with an unknown outcome.
@@ -135,15 +136,7 @@ impl Sender {
         if matches!(verdict, ResponseForBatch::Again { .. }) {
             self.broker_failed(address, error);
         }
-        let code = match error {
-            CallError::Refused { error, .. } => error.code,
-            CallError::TooLarge { .. } => ErrorCode::BatchTooLarge,
-            CallError::BrokerTooOld { .. } | CallError::Unsupported { .. } => {
-                ErrorCode::UnsupportedVersion
-            }
-            _ => ErrorCode::OutcomeUnknown,
-        };
-        let result = BatchResult::Error(ApiError::new(code, error.to_string()), error.detail());
+        let result = BatchResult::Error(DeliveryError::Call(error.clone()));
         for batch in sent.batches.iter().filter(|batch| !batch.is_abandoned) {
             self.apply_verdict(batch.queue, batch.batch_id, verdict, &result);
         }
@@ -165,8 +158,8 @@ impl Sender {
                 queue.is_acknowledged |= at.base_offset != Offset::NONE;
                 queue.backoff.reset();
             }
-            BatchResult::Error(error, _)
-                if error.code == ErrorCode::BatchTooLarge
+            BatchResult::Error(error)
+                if error.to_refusal().0.code == ErrorCode::BatchTooLarge
                     && !self.options.is_transactional()
                     && queue.lower_limit(batch_id) =>
             {
@@ -176,16 +169,16 @@ impl Sender {
                     "batch will be split"
                 );
             }
-            BatchResult::Error(error, _) => {
-                if error.code == ErrorCode::StorageFull
+            BatchResult::Error(error) => {
+                if error.code() == Some(ErrorCode::StorageFull)
                     && let Some(timeout) = self.options.storage_full_timeout
                     && let Some(batch) = queue.inflight.get_mut(batch_id)
                     && batch.started_at + timeout <= now()
                 {
                     verdict = ResponseForBatch::Refused { fenced: false };
                 }
-                queue.last_error = format!("{error} ({})", error.code);
-                self.accumulator.counters.failed(&queue.last_error);
+                queue.last_error = Some(error.clone());
+                self.accumulator.counters.attempt_failed(error);
                 tracing::debug!(
                     topic = %queue.buffer.topic, partition = %queue.buffer.partition, %error, ?verdict,
                     "batch not stored"
@@ -211,7 +204,7 @@ impl Sender {
                 BatchEffect::Stored(batch) => {
                     let at = match result {
                         BatchResult::Stored(at) => *at,
-                        BatchResult::Error(..) => StoredAt::UNKNOWN,
+                        BatchResult::Error(_) => StoredAt::UNKNOWN,
                     };
                     self.delivered(index, &batch, at);
                 }
@@ -239,8 +232,7 @@ impl Sender {
     }
 
     fn lost(&mut self, index: usize, batch: &Batch) {
-        let reason = "an earlier batch was given up, and it is not known which batches were stored";
-        let error = self.outcome_unknown(index, reason.to_owned());
+        let error = self.outcome_unknown(index, DeliveryError::EarlierBatchLost);
         self.fail(index, batch, error);
     }
 
@@ -270,17 +262,15 @@ impl Sender {
                 timestamp: at.log_append_time,
             };
             self.accumulator.counters.stored(batch.records, batch.bytes.len());
-            batch.resolve(Ok(delivered), &queue.buffer, &self.accumulator);
+            batch.outcome.resolve(Ok(delivered));
+            batch.release(&queue.buffer, &self.accumulator);
         }
     }
 
     pub(super) fn fail(&mut self, index: usize, batch: &Batch, error: SendError) {
-        // A batch whose deadline passed in flight was counted then.
-        if !batch.outcome.is_resolved() {
-            self.failures.add(batch.records, &error);
-        }
+        self.fail_receipts(&batch.outcome, batch.records, error);
         if let Some(queue) = self.queues.get(&index) {
-            batch.resolve(Err(error), &queue.buffer, &self.accumulator);
+            batch.release(&queue.buffer, &self.accumulator);
         }
     }
 
@@ -291,33 +281,22 @@ impl Sender {
         result: &BatchResult,
         maybe_stored: bool,
     ) -> SendError {
-        let BatchResult::Error(error, detail) = result else {
+        let BatchResult::Error(error) = result else {
             return self.deadline_passed(index, batch, maybe_stored);
         };
         if batch.started_at + self.options.delivery_timeout <= now() {
             return self.deadline_passed(index, batch, maybe_stored);
         }
         if maybe_stored {
-            let reason = format!(
-                "an earlier attempt had no response, and the last one was refused: {error} ({})",
-                error.code
-            );
-            return self.outcome_unknown(index, reason);
+            return self.outcome_unknown(index, error.clone());
         }
-        self.refused(index, batch.records, error, detail.clone())
+        self.refused(index, batch.records, error)
     }
 
     /// The error of records that are certainly not stored.
-    pub(super) fn refused(
-        &self,
-        index: usize,
-        records: u32,
-        error: &ApiError,
-        detail: Option<RefusalDetail>,
-    ) -> SendError {
+    pub(super) fn refused(&self, index: usize, records: u32, error: &DeliveryError) -> SendError {
         let (topic, partition) = self.topic_partition(index);
-        let code = error.code;
-        let message = error.message.clone();
+        let (ApiError { code, message }, detail) = error.to_refusal();
         SendError::Refused { topic, partition, records, code, message, detail }
     }
 
@@ -328,11 +307,10 @@ impl Sender {
         result: &BatchResult,
         maybe_stored: bool,
     ) -> SendError {
-        let (BatchResult::Error(error, _), false) = (result, maybe_stored) else {
-            let reason = "its sequence contradicts the broker's state of this producer, and an \
-                earlier attempt had no response";
-            return self.outcome_unknown(index, reason.to_owned());
+        let (BatchResult::Error(error), false) = (result, maybe_stored) else {
+            return self.outcome_unknown(index, DeliveryError::OutOfSequence);
         };
+        let (error, _) = error.to_refusal();
         let (topic, partition) = self.topic_partition(index);
         SendError::Refused {
             topic,
@@ -347,7 +325,7 @@ impl Sender {
         }
     }
 
-    fn outcome_unknown(&self, index: usize, reason: String) -> SendError {
+    fn outcome_unknown(&self, index: usize, reason: DeliveryError) -> SendError {
         let (topic, partition) = self.topic_partition(index);
         SendError::OutcomeUnknown { topic, partition, reason }
     }

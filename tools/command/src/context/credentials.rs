@@ -233,7 +233,9 @@ impl CredentialOptions {
         if let Some(path) = &self.key_file {
             tls = tls.key_file(path);
         }
-        if let Some(path) = &self.key_password_file {
+        // The environment may name a password file also for clusters that need no file.
+        let has_file = self.ca_file.is_some() || self.cert_file.is_some();
+        if let Some(path) = self.key_password_file.as_ref().filter(|_| has_file) {
             tls = tls.key_password_file(path);
         }
         builder.tls(tls)

@@ -163,7 +163,7 @@ impl MigrationState {
             let topic = topic.config("cleanup.policy", "compact").config("durability", "synced");
             admin.create_topic_if_missing(topic).await?;
         }
-        let producer = Client::from(admin).producer().build().await?;
+        let producer = Client::from(admin).producer().discard_on_drop().build().await?;
         for (key, value) in changes.iter().map(StateEntryChange::encode) {
             let mut record = Record::to(STATE_TOPIC).partition(0).key(&key);
             if let Some(value) = &value {

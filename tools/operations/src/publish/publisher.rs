@@ -127,6 +127,8 @@ impl Publisher {
         }
         let builder = client
             .producer()
+            // A cancelled request must neither hold memory nor race with its repetition.
+            .discard_on_drop()
             .batch_bytes(purpose.batch_bytes)
             .memory_bytes_max(MEMORY_BYTES + purpose.batch_bytes)
             .delivery_timeout(DELIVERY_TIMEOUT)
