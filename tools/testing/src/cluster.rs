@@ -7,7 +7,8 @@ use thalweg_cluster::Image;
 use thalweg_launcher::poll;
 
 use crate::broker::TestBroker;
-use crate::node::{build_client, client_builder, in_thread, start_together};
+use crate::clients::{build_client, client_builder};
+use crate::node::{in_thread, start_together};
 
 /// Defaults that differ from those of a single broker. A busy machine keeps no broker in
 /// quarantine, and the first group does not wait for fifty replicated partitions.

@@ -26,18 +26,26 @@
 //!
 //! [`TestCluster`] starts several brokers, to test a service while a broker is away.
 //!
+//! Without the default feature `embedded`, the broker is not compiled: [`TestBroker`] starts the
+//! installed program `thalweg`, and there is no `TestCluster`.
+//!
 //! [`history`] judges the results of producers and consumers that ran while brokers failed.
 #![expect(clippy::panic, reason = "what cannot be started ends the test, with the reason")]
 
 mod broker;
+mod clients;
+#[cfg(feature = "embedded")]
 mod cluster;
 pub mod history;
 #[cfg(feature = "internal")]
 #[doc(hidden)]
 pub mod internal;
 mod keys;
+#[cfg(feature = "embedded")]
 #[cfg_attr(not(feature = "internal"), expect(unreachable_pub, reason = "`internal` exports it"))]
 mod node;
+mod program;
 
 pub use broker::TestBroker;
+#[cfg(feature = "embedded")]
 pub use cluster::TestCluster;

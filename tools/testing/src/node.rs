@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::{fmt, panic, thread};
 
 use thalweg_broker::{Broker, StartError};
-use thalweg_client::{Client, ClientBuilder};
 use thalweg_cluster::Image;
 use thalweg_config::{Address, BrokerConfig};
 use thalweg_launcher::ClosedPort;
@@ -112,14 +111,6 @@ impl fmt::Debug for Node {
 
 pub(crate) fn loopback(port: u16) -> Address {
     Address::new("127.0.0.1", port)
-}
-
-pub(crate) fn client_builder(bootstrap: &str) -> ClientBuilder {
-    Client::builder().bootstrap(bootstrap).client_name("test")
-}
-
-pub(crate) fn build_client(builder: ClientBuilder) -> Client {
-    builder.build().unwrap_or_else(|error| panic!("cannot make a client: {error}"))
 }
 
 /// Runs `work` in a new thread, because a thread of a Tokio runtime must not create, block on or

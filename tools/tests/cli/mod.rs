@@ -15,6 +15,7 @@ mod queues;
 mod remote;
 mod schemas;
 mod screen;
+mod test_broker;
 mod tour;
 mod transactions;
 mod transcripts;

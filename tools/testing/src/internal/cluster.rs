@@ -18,7 +18,8 @@ use thalweg_units::Millis;
 use tokio::sync::oneshot;
 
 use super::config::config;
-use crate::node::{Node, build_client, client_builder, loopback, start_together};
+use crate::clients::{build_client, client_builder};
+use crate::node::{Node, loopback, start_together};
 
 /// The brokers in this process, by the number of their folder.
 pub struct Cluster {

@@ -12,7 +12,8 @@ pub use thalweg_harness::{STEP_TIMEOUT, within};
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
 
 use super::config::config;
-use crate::node::{Node, build_client, client_builder};
+use crate::clients::{build_client, client_builder};
+use crate::node::Node;
 
 /// A broker with a temporary folder.
 pub struct Fixture {
