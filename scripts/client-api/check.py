@@ -16,6 +16,8 @@ from rustdoc import Workspace
 CRATES = ["thalweg_client", "thalweg_test"]
 RELEASED = Path(__file__).with_name("released.txt")
 CHANGELOG = Path(__file__).parents[2] / "CHANGELOG.md"
+# In the changelog, this text announces all items that have moved into that module of the client.
+MOVED = "admin::"
 HEADER = (
     "# The API of the last release, written by `check.py --release`; "
     "see docs/internals/releasing.md."
@@ -26,6 +28,8 @@ def violations(
     released: Api, current: Api, announced: Collection[str] = ()
 ) -> Iterator[tuple[str, str]]:
     """Yields the name of an item and its problem. Accepts the breaks that are `announced`."""
+    if MOVED in announced:
+        released = follow_moves(released, current)
     for name, why, needed in breaks(released, current):
         if needed not in announced:
             yield name, f"{why}; keep it, or name `{needed}` in the changelog's table for upgrading"
@@ -37,6 +41,19 @@ def violations(
             yield name, "is a newly exposed wire message; give the client a type of its own"
         if is_exhaustive(promises) and not is_exhaustive(before):
             yield name, "is newly exhaustive; mark it #[non_exhaustive]"
+
+
+def follow_moves(released: Api, current: Api) -> Api:
+    """The released API with the new paths of the moved items. They must keep their promises."""
+
+    def follow(path: re.Match[str]) -> str:
+        moved = f"client::{MOVED}{path[1]}"
+        return moved if path[0] not in current and moved in current else path[0]
+
+    def rewrite(text: str) -> str:
+        return re.sub(r"\bclient::(\w+)\b(?!::)", follow, text)
+
+    return {rewrite(name): set(map(rewrite, promises)) for name, promises in released.items()}
 
 
 def breaks(released: Api, current: Api) -> Iterator[tuple[str, str, str]]:

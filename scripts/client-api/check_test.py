@@ -126,7 +126,7 @@ class CheckTest(unittest.TestCase):
         current = list_api(["thalweg_client"], workspace.crate)
         found = list(violations(before, current))
         grown = [name for name, why in found if "no longer matches `exhaustive" in why]
-        self.assertEqual(grown, list(GROWN_STRUCTS.values()))
+        self.assertEqual(grown, sorted(GROWN_STRUCTS.values()))
         exposed = [name for name, why in found if "wire message" in why]
         self.assertEqual(exposed, ["protocol::DescribeClusterRequest"])
 
@@ -146,6 +146,18 @@ class AnnouncementTest(unittest.TestCase):
             with self.subTest(name):
                 [(_, why)] = violations(released, current, names - {name})
                 self.assertIn(f"name `{name}` in the changelog", why)
+
+    def test_one_name_announces_all_moves_to_admin(self) -> None:
+        released = {"client::A": {EXHAUSTIVE}, "client::B": {"field a: Vec<client::A>"}}
+        current = {
+            "client::admin::A": {EXHAUSTIVE},
+            "client::B": {"field a: Vec<client::admin::A>"},
+        }
+        self.assertEqual(len(list(violations(released, current))), 2)
+        self.assertEqual(list(violations(released, current, {"admin::"})), [])
+        current["client::admin::A"] = {"struct"}
+        [(_, why)] = violations(released, current, {"admin::"})
+        self.assertIn("name `A` in the changelog", why)
 
     def test_renamed_type_is_not_new(self) -> None:
         promises = {EXHAUSTIVE, WIRE_MESSAGE}

@@ -13,6 +13,9 @@ from typing import Any
 
 Json = Any
 
+# The features that serve only our own tests.
+PRIVATE_FEATURES = {"internal", "testing"}
+
 
 def document(name: str, source: Path, options: list[str], version: str = "0.0.0") -> Json:
     """Documents the crate whose root is the file `source`."""
@@ -53,10 +56,12 @@ class Workspace:
         return self.documented[name]
 
     def document(self, name: str, sources: Path) -> Json:
-        """Documents these sources with the dependencies of a package, and without its features."""
+        """Documents these sources with the dependencies and the public features of a package."""
         package = self.packages[name]
         folders = {library.parent for library in self.libraries.values()}
         options = [f"-Ldependency={folder}" for folder in folders]
+        features = package["features"].keys() - PRIVATE_FEATURES
+        options += [f'--cfg=feature="{feature}"' for feature in sorted(features)]
         for dependency in self.dependencies[package["id"]]:
             if library := self.libraries.get(dependency["pkg"]):
                 options.append(f"--extern={dependency['name']}={library}")
