@@ -36,12 +36,24 @@ pub struct ConsumerBuilder {
     options: ConsumerOptions,
     /// The first invalid option; `build` returns it.
     mistake: Option<ConfigError>,
+    /// An option that only a member of a group uses.
+    member_option: Option<&'static str>,
+    /// An option that only a consumer with a group uses.
+    group_option: Option<&'static str>,
+    is_standalone: bool,
 }
 
 impl Client {
     /// The options of a new consumer.
     pub fn consumer(&self) -> ConsumerBuilder {
-        ConsumerBuilder { client: self.clone(), options: ConsumerOptions::default(), mistake: None }
+        ConsumerBuilder {
+            client: self.clone(),
+            options: ConsumerOptions::default(),
+            mistake: None,
+            member_option: None,
+            group_option: None,
+            is_standalone: false,
+        }
     }
 
     /// Resolves two positions to the offsets of each partition. Each range also names the requested
@@ -217,7 +229,7 @@ impl ConsumerBuilder {
     }
 
     /// Ends the stream at the log ends as of [`Self::build`]. In a group, it ends when all assigned
-    /// partitions have reached the log ends as of their assignment.
+    /// partitions have reached the log ends as of their assignment, or if the member gets none.
     ///
     /// Without a group, a start at a time then leaves out all older records, also those that were
     /// written late.
@@ -254,23 +266,54 @@ impl ConsumerBuilder {
             return Err(mistake.into());
         }
         self.options.check()?;
+        if let Some((option, reason)) = self.ignored() {
+            return Err(ConfigError::Ignored { option, reason }.into());
+        }
         Consumer::start(&self.client, self.options).await
+    }
+
+    /// The first option that would not do what it seems to say, and the reason.
+    fn ignored(&self) -> Option<(&'static str, &'static str)> {
+        let group = &self.options.group;
+        if group.subscription.is_some() {
+            let reason = "a consumer that subscribes is a member of its group";
+            return self.is_standalone.then_some(("standalone", reason));
+        }
+        if let Some(option) = self.member_option {
+            return Some((option, "only a member of a group uses it, so call `subscribe`"));
+        }
+        if group.group.is_none() {
+            return self.group_option.map(|option| (option, "it needs a `group`"));
+        }
+        let has_topic = self.options.assigned.iter().any(|assigned| assigned.partition.is_none());
+        let reason = "with `topic`, each instance reads every record. Call `subscribe` to share them, or `standalone` to read them all";
+        (has_topic && group.auto_commit.is_some() && !self.is_standalone)
+            .then_some(("group", reason))
     }
 }
 
 /// Options for reading in a group.
 impl ConsumerBuilder {
     /// The group that commits offsets. With [`Self::subscribe`], the consumer is a member and the
-    /// broker assigns its partitions. With [`Self::topic`] or [`Self::assign`], it reads exactly
-    /// those and commits without being a member; it starts at the group's committed offsets, or
-    /// where none is committed, at the given start.
+    /// broker assigns its partitions. With [`Self::assign`], it is [standalone](Self::standalone).
     pub fn group(mut self, name: impl Into<String>) -> Self {
         self.options.group.group = Some(name.into());
         self
     }
 
+    /// Reads exactly the partitions of [`Self::topic`] and [`Self::assign`], and commits to the
+    /// group without being a member. It starts at the group's committed offsets, or where none is
+    /// committed, at the given start. Two such consumers each read every record.
+    ///
+    /// A whole topic with automatic commits needs this call, because it looks like a subscription.
+    pub const fn standalone(mut self) -> Self {
+        self.group_option = Some("standalone");
+        self.is_standalone = true;
+        self
+    }
+
     /// Subscribes to topics, whose partitions are shared by the members of the group. The topics
-    /// need not exist yet. Repeated calls add topics.
+    /// need not exist yet, except with [`Self::stop_at_end`]. Repeated calls add topics.
     pub fn subscribe<T: AsRef<str>>(mut self, topics: impl IntoIterator<Item = T>) -> Self {
         for topic in topics {
             match TopicName::new(topic.as_ref()) {
@@ -303,6 +346,7 @@ impl ConsumerBuilder {
     /// built are still read from their first record. The start offset is committed at once (unless
     /// commits are manual), so that the partition's next owner does not start at a later log end.
     pub const fn start_at(mut self, start: StartAt) -> Self {
+        self.member_option = Some("start_at");
         self.options.group.start = start;
         self
     }
@@ -311,6 +355,7 @@ impl ConsumerBuilder {
     /// session timeout after closing, it gets its partitions back without a rebalance. Each member
     /// needs its own name.
     pub fn instance(mut self, name: impl Into<String>) -> Self {
+        self.member_option = Some("instance");
         self.options.group.instance = Some(name.into());
         self
     }
@@ -318,6 +363,7 @@ impl ConsumerBuilder {
     /// The strategy that distributes partitions: `sticky` (default; balanced, with as few moves as
     /// possible) or `range`.
     pub fn assignor(mut self, name: impl Into<String>) -> Self {
+        self.member_option = Some("assignor");
         self.options.group.assignor = Some(name.into());
         self
     }
@@ -325,22 +371,26 @@ impl ConsumerBuilder {
     /// The time after which the coordinator removes a member that sends no heartbeats; default 10
     /// s. Heartbeats come from a separate task, so slow processing of a record does not delay them.
     pub const fn session_timeout(mut self, timeout: Duration) -> Self {
+        self.member_option = Some("session_timeout");
         self.options.group.session_timeout = timeout;
         self
     }
 
     /// The time that the application has to finish its work on partitions that move to another
-    /// member; default 30 s. After that they move anyway, and records whose offsets were not
-    /// committed are read again.
+    /// member, or at the stop of [`Consumer::process`]; default 30 s. After that they move anyway,
+    /// and records whose offsets were not committed are read again.
     pub const fn drain_timeout(mut self, timeout: Duration) -> Self {
         self.options.group.drain_timeout = timeout;
         self
     }
 
-    /// The interval of automatic commits; default 5 s. They cover records that were returned **and
-    /// followed by the next call**, so each record is processed at least once. Offsets are also
-    /// committed when partitions are released and when the consumer is closed or dropped.
+    /// The interval of automatic commits; default 5 s. They stop at the first unfinished record, so
+    /// each record is processed at least once. A record is finished when its handler has succeeded,
+    /// when its [`Work`](crate::Work) is finished, or else at the next call of [`Consumer::next`].
+    /// Offsets are also committed when partitions are released and when the consumer is closed or
+    /// dropped.
     pub const fn auto_commit(mut self, interval: Duration) -> Self {
+        self.group_option = Some("auto_commit");
         self.options.group.auto_commit = Some(interval);
         self
     }
@@ -356,6 +406,7 @@ impl ConsumerBuilder {
     /// The longest time between two calls of the application; default 5 min. After that, its member
     /// leaves the group until the next call, and [`GroupEvent::PollOverdue`] reports it.
     pub const fn max_poll_interval(mut self, interval: Duration) -> Self {
+        self.member_option = Some("max_poll_interval");
         self.options.group.max_poll_interval = interval;
         self
     }
@@ -363,6 +414,7 @@ impl ConsumerBuilder {
     /// The time limit for closing; default 5 s. The last commit may take three quarters of it; then
     /// the member leaves even without a response.
     pub const fn close_timeout(mut self, timeout: Duration) -> Self {
+        self.group_option = Some("close_timeout");
         self.options.group.close_timeout = timeout;
         self
     }

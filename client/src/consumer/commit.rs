@@ -106,12 +106,35 @@ pub enum CommitError {
     Config(#[from] ConfigError),
     /// The member was removed from the group, or has lost a partition after it read the offset. It
     /// rejoins automatically; records whose offsets were not committed are read again.
-    #[error("group {group}: the member was removed from the group before the commit: {message}")]
+    #[error("group {group}: the member lost its partition before the commit: {message}")]
     NotMember {
         /// The group.
         group: String,
         /// The broker's message.
         message: String,
+    },
+    /// A [`Work`](crate::Work) was dropped without being finished. Its partition is committed up to
+    /// that record, and no further.
+    #[error(
+        "the work on offset {offset} of {partition} was dropped, so no later record is committed: begin that record again, or seek back to it"
+    )]
+    Abandoned {
+        /// The partition.
+        partition: GroupPartition,
+        /// The offset of the record.
+        offset: Offset,
+    },
+    /// An offset lies below the committed one. Nothing was committed.
+    #[error(
+        "offset {offset} would move the group back from {committed} in {partition}: seek there first"
+    )]
+    MovesBack {
+        /// The partition.
+        partition: GroupPartition,
+        /// The offset that was to be committed.
+        offset: Offset,
+        /// The committed offset.
+        committed: Offset,
     },
     /// Some partitions were refused; the offsets of the others are committed.
     #[error(
@@ -181,7 +204,35 @@ impl CommitError {
             Self::Unreachable { last, .. } => last.code(),
             Self::Lookup(error) => error.code(),
             Self::NotMember { .. } => Some(ErrorCode::UnknownMember),
-            Self::NoGroup | Self::Config(_) | Self::Closed => None,
+            Self::NoGroup
+            | Self::Config(_)
+            | Self::Abandoned { .. }
+            | Self::MovesBack { .. }
+            | Self::Closed => None,
+        }
+    }
+
+    /// Whether the commit failed only because the member no longer owns a partition. The consumer
+    /// goes on, and the partition's next owner reads the records again.
+    pub fn is_partition_lost(&self) -> bool {
+        match self {
+            Self::NotMember { .. } => true,
+            Self::Partitions { failed, .. } => {
+                failed.iter().all(|one| one.code == ErrorCode::NotOwned)
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether the program may go on, because a later commit may succeed without any change.
+    pub fn is_temporary(&self) -> bool {
+        match self {
+            Self::NotMember { .. } | Self::Unreachable { .. } => true,
+            Self::Partitions { failed, .. } => {
+                failed.iter().all(|one| one.code == ErrorCode::NotOwned || one.code.is_retriable())
+            }
+            Self::Lookup(error) => error.is_temporary(),
+            _ => false,
         }
     }
 }

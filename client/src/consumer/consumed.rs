@@ -1,10 +1,12 @@
 //! Records and batches as a consumer returns them.
 
 use bytes::Bytes;
-use thalweg_protocol::batch::{Batch, Headers, RecordIter, RecordRef, Records, Scratch};
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimeRange, TimestampMs, TopicName};
+use thalweg_protocol::batch::{Batch, HeaderRef, Headers, RecordIter, RecordRef, Records, Scratch};
+use thalweg_protocol::{
+    LeaderEpoch, Offset, PartitionIndex, TimeRange, TimestampMs, TopicName, TopicNameError,
+};
 
-use crate::error::ConsumeError;
+use crate::error::{ConfigError, ConsumeError};
 
 /// A record that was read. Key, value and headers share the memory of the whole fetch: copy what is
 /// kept for long.
@@ -26,6 +28,68 @@ pub struct ConsumedRecord {
     pub value: Option<Bytes>,
     /// The headers in order, including duplicates.
     pub headers: Headers,
+}
+
+impl ConsumedRecord {
+    /// An empty record at offset 0 of partition 0, for the unit test of a handler.
+    ///
+    /// ```
+    /// use thalweg_client::ConsumedRecord;
+    ///
+    /// let order = ConsumedRecord::new("orders")?.with_key("ann").with_header("tenant", "7");
+    /// assert_eq!(order.headers.last("tenant"), Some(Some(&b"7"[..])));
+    /// # Ok::<(), thalweg_client::TopicNameError>(())
+    /// ```
+    pub fn new(topic: &str) -> Result<Self, TopicNameError> {
+        Ok(Self {
+            topic: TopicName::new(topic)?,
+            partition: PartitionIndex::new(0),
+            offset: Offset::ZERO,
+            leader_epoch: LeaderEpoch::FIRST,
+            timestamp: TimestampMs::new(0),
+            key: None,
+            value: None,
+            headers: Headers::default(),
+        })
+    }
+
+    /// The record with this key.
+    #[must_use]
+    pub fn with_key(self, key: impl AsRef<[u8]>) -> Self {
+        Self { key: Some(Bytes::copy_from_slice(key.as_ref())), ..self }
+    }
+
+    /// The record with this value.
+    #[must_use]
+    pub fn with_value(self, value: impl AsRef<[u8]>) -> Self {
+        Self { value: Some(Bytes::copy_from_slice(value.as_ref())), ..self }
+    }
+
+    /// The record with one more header.
+    #[must_use]
+    pub fn with_header(self, name: &str, value: impl AsRef<[u8]>) -> Self {
+        let added = HeaderRef { key: name.as_bytes(), value: Some(value.as_ref()) };
+        let headers = self.headers.iter().chain([added]).collect();
+        Self { headers, ..self }
+    }
+
+    pub(crate) fn borrowed(&self) -> RecordRef<'_> {
+        RecordRef {
+            offset: self.offset,
+            timestamp: self.timestamp,
+            key: self.key.as_deref(),
+            value: self.value.as_deref(),
+            headers: self.headers.borrow(),
+        }
+    }
+
+    /// Gives the record its own memory, so that it does not keep its whole fetch alive.
+    pub(crate) fn detach(&mut self) {
+        let copy = self.borrowed().to_record();
+        self.key = copy.key;
+        self.value = copy.value;
+        self.headers = copy.headers;
+    }
 }
 
 /// A batch that was read, its checksum verified: the fastest way to read many records.
@@ -58,6 +122,9 @@ impl ConsumedBatch {
 
     /// Returns the batch's records; decompresses them if necessary.
     pub fn records(&self) -> Result<BatchRecords, ConsumeError> {
+        if let Ok(codec) = self.batch.header.attributes.compression() {
+            ConfigError::check_codec(codec)?;
+        }
         let mut scratch = Scratch::new();
         let records = self
             .batch
@@ -132,9 +199,10 @@ pub struct Lag {
     pub partition: PartitionIndex,
     /// The offset of the next record to return.
     pub position: Offset,
-    /// The high watermark as of the last fetch: consumers can read the records below. `None` before
-    /// the first fetch.
+    /// The high watermark, at most a few seconds old while the leader responds: consumers can read
+    /// the records below. `None` before the first fetch.
     pub high_watermark: Option<Offset>,
-    /// The number of offsets in between; `None` before the first fetch.
+    /// The number of offsets up to the high watermark, from the position or from the first record
+    /// in progress; `None` before the first fetch.
     pub records: Option<i64>,
 }

@@ -32,6 +32,7 @@ pub(crate) use assignment::PartitionStart;
 pub(crate) use prefetch::{Prefetch, should_prefetch};
 pub(crate) use source::FetchSource;
 
+use super::commit::{CommitError, GroupPartition};
 use super::group_event::GroupEvent;
 use super::progress::ConsumerProgress;
 use super::start_at::StartAt;
@@ -78,6 +79,8 @@ pub(crate) struct PartitionState {
     pub(crate) prefetch: Option<Prefetch>,
     pub(crate) source: FetchSource,
     pub(crate) high_watermark: Option<Offset>,
+    /// Whether a fetch has brought the high watermark since `log_ends` last looked.
+    pub(crate) was_fetched: bool,
     pub(crate) retry_at: Option<Instant>,
     /// The time of the first failed fetch since the last successful one.
     pub(crate) failing_since: Option<Instant>,
@@ -119,6 +122,7 @@ impl PartitionState {
             prefetch: None,
             source: FetchSource::Leader,
             high_watermark: None,
+            was_fetched: false,
             retry_at: None,
             failing_since: None,
             stalled_for: Duration::ZERO,
@@ -128,6 +132,15 @@ impl PartitionState {
             is_being_read: false,
             is_event_pending: false,
         }
+    }
+
+    pub(crate) fn group_partition(&self) -> GroupPartition {
+        GroupPartition { topic: self.topic.clone(), partition: self.partition }
+    }
+
+    /// The assignment from which the application has its records.
+    pub(crate) fn read_progress(&self) -> Arc<ConsumerProgress> {
+        Arc::clone(self.former_progress.as_ref().unwrap_or(&self.progress))
     }
 
     /// Sets the start offset that the start policy resolved to.
@@ -279,6 +292,19 @@ impl FetchBuffer {
         // The slots are usually in order. If they are not, the binary search may miss.
         let slot = self.partitions.binary_search_by(compare).ok();
         slot.or_else(|| self.partitions.iter().position(|state| compare(state).is_eq()))
+    }
+
+    /// The partitions that are not revoked.
+    pub(crate) fn assigned(&self) -> impl Iterator<Item = &PartitionState> {
+        self.partitions.iter().filter(|state| state.activity != Activity::Gone)
+    }
+
+    /// The first record whose dropped work holds back commits.
+    pub(crate) fn abandoned(&self) -> Option<CommitError> {
+        self.assigned().find_map(|state| {
+            let offset = state.progress.unfinished().first_abandoned()?;
+            Some(CommitError::Abandoned { partition: state.group_partition(), offset })
+        })
     }
 
     /// Like [`Self::find`], without revoked partitions.

@@ -30,8 +30,9 @@ pub enum GroupEvent {
     },
     /// These partitions will move to other members. The consumer returns no more records of them;
     /// work in progress can still be finished and committed. They are released at the next call of
-    /// [`Consumer::next_event`](crate::Consumer::next_event) (or `next`), or when the drain timeout
-    /// expires.
+    /// [`Consumer::next_event`](crate::Consumer::next_event) (or `next`) once their
+    /// [`Work`](crate::Work) has ended, or when the drain timeout expires. With manual commits,
+    /// finished work must be committed, too.
     Revoking {
         /// The partitions.
         partitions: Vec<GroupPartition>,

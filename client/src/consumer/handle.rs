@@ -2,12 +2,13 @@
 
 mod committing;
 mod positions;
+mod processing;
 mod reading;
 mod transaction;
 
 use std::fmt;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 
 use futures_core::Stream;
@@ -20,11 +21,12 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub(crate) use transaction::{CommitOutcome, Positions};
 
-use super::committer::WorkTracker;
 use super::consumed::{ConsumedBatch, ConsumedRecord};
 use super::fetcher::Fetcher;
 use super::group::{CommitItem, GroupHandle, GroupStart};
 use super::group_event::GroupEvent;
+use super::log_ends::watch_log_ends;
+use super::metrics::ConsumerMetrics;
 use super::options::ConsumerOptions;
 use super::progress::ConsumerProgress;
 use super::shared::ConsumerShared;
@@ -35,9 +37,14 @@ use crate::router::Router;
 
 /// Reads records of the partitions assigned to it, in order for each partition.
 ///
-/// A [`Stream`] of records; [`Self::next_batch`] is faster. The stream ends when no partition is
-/// left to read: all have reached their requested end or stopped after an error. An error stops
-/// only its own partition ([`ConsumeError::Unreachable`] stops none); [`Self::seek`] restarts it.
+/// [`Self::process`] runs a handler for each record, concurrently if wanted. [`Self::next`] returns
+/// one record at a time, and [`Self::next_batch`] is faster. Reading ends when no partition is
+/// left: all have reached their requested end or stopped after an error. An error stops only its
+/// own partition ([`ConsumeError::Unreachable`] stops none); [`Self::seek`] restarts it.
+///
+/// The consumer is also a [`Stream`]. A combinator may take many records before it has finished
+/// one, so **a group commits a record of the stream only once it is marked as done**: by
+/// [`Work::finish`](crate::Work::finish), or by an explicit commit.
 ///
 /// ```no_run
 /// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::ConsumeError> {
@@ -53,6 +60,7 @@ use crate::router::Router;
 /// # }
 /// ```
 pub struct Consumer {
+    client: Client,
     router: Arc<Router>,
     options: Arc<ConsumerOptions>,
     shared: Arc<ConsumerShared>,
@@ -61,7 +69,8 @@ pub struct Consumer {
     chunk: Option<Chunk>,
     batch: Option<OpenBatch>,
     scratch: Scratch,
-    tracker: Arc<WorkTracker>,
+    /// Set once the application has taken a committer, or was warned that it needs one.
+    knows_committer: OnceLock<()>,
     /// The partition of the record or batch that was returned last. The next call marks it as done.
     current_slot: Option<usize>,
     /// Whether the current call returns events, too.
@@ -77,7 +86,7 @@ pub struct Consumer {
     /// The positions in a transaction whose commit was requested, until its outcome is applied.
     committing: Option<(Vec<CommitItem>, CommitOutcome)>,
     /// Ends the fetcher and the group's task when this handle is dropped.
-    _stop: DropGuard,
+    stop: DropGuard,
 }
 
 /// The handle's copy of a partition's position, so that returning a record takes no lock.
@@ -91,13 +100,17 @@ struct PartitionCursor {
 }
 
 impl PartitionCursor {
-    /// The position as an offset to commit.
-    fn commit_item(&self, topic: TopicId) -> CommitItem {
+    fn set_position(&mut self, next: Offset) {
+        self.position = next;
+        self.progress.set_position(next);
+    }
+
+    fn commit_item(&self, topic: TopicId, offset: Offset) -> CommitItem {
         CommitItem {
             topic_partition: TopicPartition::new(topic, self.partition),
             topic: self.topic.clone(),
-            offset: self.position,
-            leader_epoch: self.progress.epoch(),
+            offset,
+            leader_epoch: self.progress.epoch_at(offset),
             metadata: String::new(),
             progress: Some(self.progress.clone()),
         }
@@ -147,7 +160,10 @@ impl Consumer {
                 stop: stop.clone(),
                 initial_partitions: None,
             };
+            let log_ends = watch_log_ends(router.clone(), shared.clone());
+            tokio::spawn(stop.clone().run_until_cancelled_owned(log_ends));
             let mut consumer = Self {
+                client: client.clone(),
                 router,
                 options,
                 shared,
@@ -155,7 +171,7 @@ impl Consumer {
                 chunk: None,
                 batch: None,
                 scratch: Scratch::new(),
-                tracker: Arc::default(),
+                knows_committer: OnceLock::new(),
                 current_slot: None,
                 takes_events: false,
                 pending_event: None,
@@ -163,7 +179,7 @@ impl Consumer {
                 group: None,
                 has_lost_records: false,
                 committing: None,
-                _stop: stop.drop_guard(),
+                stop: stop.drop_guard(),
             };
             consumer.add_cursors();
             tokio::spawn(fetcher.run());
@@ -177,9 +193,16 @@ impl Consumer {
     /// Waits for the next record; `None` when nothing is left to read.
     ///
     /// Cancel safe, so it can be used in a timeout or `select!` without losing a record. In a
-    /// group, each call marks the previous record as done, even if the call is cancelled.
+    /// group, each call marks the previous record as done, even if the call is cancelled. So before
+    /// you pass a record to another task, register it with
+    /// [`Committer::begin`](crate::Committer::begin).
     pub async fn next(&mut self) -> Option<Result<ConsumedRecord, ConsumeError>> {
         std::future::poll_fn(|context| self.poll_record(context)).await
+    }
+
+    /// Like [`Self::next`], with the error outside.
+    pub async fn try_next(&mut self) -> Result<Option<ConsumedRecord>, ConsumeError> {
+        self.next().await.transpose()
     }
 
     /// Waits for the next batch as it is stored, or returns the rest of the batch that
@@ -187,13 +210,42 @@ impl Consumer {
     pub async fn next_batch(&mut self) -> Option<Result<ConsumedBatch, ConsumeError>> {
         std::future::poll_fn(|context| self.poll_batch(context)).await
     }
+
+    /// Returns a handle with which any task can read the lag and other figures.
+    pub fn metrics(&self) -> ConsumerMetrics {
+        ConsumerMetrics {
+            options: Arc::clone(&self.options),
+            shared: Arc::clone(&self.shared),
+            stop: self.stop.token().clone(),
+        }
+    }
+
+    /// Keeps commits before the record that was just returned, until the application marks it.
+    fn leave_unmarked(&self, record: &ConsumedRecord) {
+        let Some(group) = &self.options.group.group else { return };
+        if let Some(cursor) = self.current_slot.and_then(|slot| self.cursors.get(slot)) {
+            cursor.progress.unfinished().add_unmarked(record.offset);
+        }
+        if self.options.group.auto_commit.is_some() {
+            self.knows_committer.get_or_init(|| {
+                tracing::warn!(
+                    group,
+                    "the records of a `Stream` are not committed until they are marked as done: use `Consumer::process`, `Consumer::next` or `Committer::begin`"
+                );
+            });
+        }
+    }
 }
 
 impl Stream for Consumer {
     type Item = Result<ConsumedRecord, ConsumeError>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.poll_record(context)
+        let polled = self.poll_record(context);
+        if let Poll::Ready(Some(Ok(record))) = &polled {
+            self.leave_unmarked(record);
+        }
+        polled
     }
 }
 

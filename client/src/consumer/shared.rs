@@ -3,9 +3,20 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 use super::fetch_buffer::{FetchBuffer, PartitionState};
+use crate::counter::SharedCount;
+
+/// The counts of [`ConsumerStats`](crate::ConsumerStats).
+#[derive(Debug, Default)]
+pub(crate) struct ConsumerCounters {
+    pub(crate) records: SharedCount,
+    pub(crate) handler_failures: SharedCount,
+    pub(crate) dead_letters: SharedCount,
+    pub(crate) failed_commits: SharedCount,
+    pub(crate) abandoned: SharedCount,
+}
 
 /// State that the handle, the fetcher and the group's task share.
 #[derive(Debug)]
@@ -15,6 +26,9 @@ pub(crate) struct ConsumerShared {
     pub(crate) wake: Notify,
     /// Wakes the group's task: the application has released a partition.
     pub(crate) released: Notify,
+    /// Whether a member reads the partitions that it was given, or knows that it gets none.
+    pub(crate) is_assigned: watch::Sender<bool>,
+    pub(crate) counters: ConsumerCounters,
     /// How often the application has asked for records.
     polls: AtomicU64,
 }
@@ -27,6 +41,8 @@ impl ConsumerShared {
             buffer: Mutex::new(buffer),
             wake: Notify::new(),
             released: Notify::new(),
+            is_assigned: watch::Sender::new(false),
+            counters: ConsumerCounters::default(),
             polls: AtomicU64::new(0),
         }
     }

@@ -1,165 +1,165 @@
-//! Tracks records that are processed concurrently, and up to where each partition is finished
-//! without a gap.
+//! The records of one assignment that hold back its commits. Pure.
 //!
 //! ```text
 //!     offset   40    41    42    43    44
 //!              done  done  …     done  …        can be committed: 42
 //! ```
+//!
+//! Finished records need no memory, however long an earlier record takes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicName};
+use thalweg_protocol::Offset;
 
-use super::commit::CommitOffset;
-use super::consumed::ConsumedRecord;
-
-/// The records of one partition, from the first unfinished one on.
-#[derive(Debug)]
-struct Partition {
-    records: VecDeque<Record>,
-    /// All records below are finished.
-    finished: Offset,
-    epoch: LeaderEpoch,
-    committed: Offset,
-}
-
-#[derive(Debug)]
-struct Record {
+/// Names one piece of work. The number tells it from other work on the same record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct WorkId {
+    pub(super) offset: Offset,
     number: u64,
-    next: Offset,
-    epoch: LeaderEpoch,
-    is_finished: bool,
 }
 
-/// The records in progress of one consumer.
+/// The unfinished records of a partition, apart from the record that was returned last.
 #[derive(Debug, Default)]
 pub(super) struct Unfinished {
-    partitions: BTreeMap<(TopicName, PartitionIndex), Partition>,
-    /// The last record number. Records are numbered because an offset can be read again after a
-    /// reassignment.
+    open: BTreeSet<WorkId>,
+    /// The records whose work the application has dropped.
+    abandoned: BTreeSet<Offset>,
+    /// Records that nobody is known to work on or to have finished, such as those of a stream. Maps
+    /// the start of each range to its end.
+    unmarked: BTreeMap<Offset, Offset>,
+    /// The offset after the last record on which work has begun.
+    begun_end: Option<Offset>,
     begun: u64,
 }
 
 impl Unfinished {
-    /// Starts work on a record. Records of one partition must be started in order.
-    pub(super) fn begin(&mut self, record: &ConsumedRecord) -> u64 {
+    pub(super) fn add_unmarked(&mut self, offset: Offset) {
+        match self.unmarked.range_mut(..=offset).next_back() {
+            Some((_, end)) if *end >= offset => *end = offset.next().max(*end),
+            _ => drop(self.unmarked.insert(offset, offset.next())),
+        }
+    }
+
+    pub(super) fn begin(&mut self, offset: Offset) -> WorkId {
+        self.split_unmarked(offset);
+        self.split_unmarked(offset.next());
+        self.unmarked.remove(&offset);
+        self.abandoned.remove(&offset);
+        self.begun_end = self.begun_end.max(Some(offset.next()));
         self.begun += 1;
-        let place = (record.topic.clone(), record.partition);
-        let partition = self.partitions.entry(place).or_insert_with(|| Partition::at(record));
-        if partition.records.back().map_or(partition.finished, |last| last.next) > record.offset {
-            // The record is read again, after a seek or a reassignment: forget the earlier work.
-            *partition = Partition::at(record);
-        }
-        partition.records.push_back(Record {
-            number: self.begun,
-            next: record.offset.next(),
-            epoch: record.leader_epoch,
-            is_finished: false,
-        });
-        self.begun
+        let id = WorkId { offset, number: self.begun };
+        self.open.insert(id);
+        id
     }
 
-    /// Finishes a record. Ignored if the record was read again since.
-    pub(super) fn finish(&mut self, place: &(TopicName, PartitionIndex), number: u64) {
-        let Some(partition) = self.partitions.get_mut(place) else { return };
-        if let Ok(at) = partition.records.binary_search_by_key(&number, |record| record.number)
-            && let Some(record) = partition.records.get_mut(at)
+    /// Ends the work. False if it no longer counts, because a seek has gone back to its record.
+    pub(super) fn end(&mut self, id: WorkId) -> bool {
+        self.open.remove(&id)
+    }
+
+    pub(super) fn add_abandoned(&mut self, offset: Offset) {
+        self.abandoned.insert(offset);
+    }
+
+    /// Notes the application's word that the unmarked records below `end` are done.
+    pub(super) fn mark_below(&mut self, end: Offset) {
+        self.split_unmarked(end);
+        self.unmarked = self.unmarked.split_off(&end);
+    }
+
+    /// Forgets the records from `start` on, because they are read again.
+    pub(super) fn forget_from(&mut self, start: Offset) {
+        self.split_unmarked(start);
+        self.unmarked.split_off(&start);
+        self.open.retain(|id| id.offset < start);
+        self.abandoned.split_off(&start);
+        self.begun_end = self.begun_end.map(|end| end.min(start));
+    }
+
+    /// Lets no range reach across `at`.
+    fn split_unmarked(&mut self, at: Offset) {
+        if let Some((_, end)) = self.unmarked.range_mut(..at).next_back()
+            && *end > at
         {
-            record.is_finished = true;
-        }
-        while let Some(first) = partition.records.pop_front_if(|first| first.is_finished) {
-            partition.finished = first.next;
-            partition.epoch = first.epoch;
+            let end = std::mem::replace(end, at);
+            self.unmarked.insert(at, end);
         }
     }
 
-    /// The offsets to commit: those that have advanced since the last commit.
-    pub(super) fn to_commit(&self) -> Vec<CommitOffset> {
-        let news = self.partitions.iter().filter(|(_, state)| state.finished > state.committed);
-        let offset = |((topic, partition), it): (&(TopicName, PartitionIndex), &Partition)| {
-            CommitOffset::new(topic.to_string(), *partition, it.finished).leader_epoch(it.epoch)
-        };
-        news.map(offset).collect()
+    /// Lowers `end` to the first record whose work is open or abandoned.
+    pub(super) fn limit_by_work(&self, end: Offset) -> Offset {
+        let open = self.open.first().map(|id| id.offset);
+        open.into_iter().chain(self.first_abandoned()).fold(end, Offset::min)
     }
 
-    /// Notes that these offsets were committed.
-    pub(super) fn committed(&mut self, offsets: &[CommitOffset]) {
-        for offset in offsets {
-            let Ok(topic) = TopicName::new(&offset.topic) else { continue };
-            if let Some(partition) = self.partitions.get_mut(&(topic, offset.partition)) {
-                partition.committed = partition.committed.max(offset.offset);
-            }
-        }
+    /// Lowers `end` to the first unfinished record.
+    pub(super) fn limit(&self, end: Offset) -> Offset {
+        let end = self.limit_by_work(end);
+        self.unmarked.first_key_value().map_or(end, |(start, _)| end.min(*start))
     }
-}
 
-impl Partition {
-    /// Starts at `record`, without waiting for earlier records.
-    fn at(record: &ConsumedRecord) -> Self {
-        let finished = record.offset;
-        let epoch = LeaderEpoch::UNCHECKED;
-        Self { records: VecDeque::new(), finished, epoch, committed: finished }
+    /// The offset below which all work is finished; `None` if no work has begun.
+    pub(super) fn finished_work(&self) -> Option<Offset> {
+        self.begun_end.map(|end| self.limit(end))
+    }
+
+    pub(super) fn first_abandoned(&self) -> Option<Offset> {
+        self.abandoned.first().copied()
+    }
+
+    pub(super) fn open_count(&self) -> usize {
+        self.open.len()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use thalweg_protocol::TimestampMs;
-    use thalweg_protocol::batch::Headers;
-
     use super::*;
 
-    fn record(offset: i64) -> ConsumedRecord {
-        ConsumedRecord {
-            topic: TopicName::new("events").unwrap(),
-            partition: PartitionIndex::new(0),
-            offset: Offset::new(offset),
-            leader_epoch: LeaderEpoch::new(3),
-            timestamp: TimestampMs::new(0),
-            key: None,
-            value: None,
-            headers: Headers::default(),
-        }
-    }
-
-    fn place() -> (TopicName, PartitionIndex) {
-        (TopicName::new("events").unwrap(), PartitionIndex::new(0))
-    }
-
-    fn to_commit(unfinished: &Unfinished) -> Option<i64> {
-        unfinished.to_commit().first().map(|offset| offset.offset.get())
+    fn finished(unfinished: &Unfinished) -> Option<i64> {
+        unfinished.finished_work().map(Offset::get)
     }
 
     #[test]
     fn commits_stop_before_the_first_unfinished_record() {
         let mut unfinished = Unfinished::default();
         // Compaction removed offsets 42 and 43.
-        let numbers = [40, 41, 44, 45].map(|offset| unfinished.begin(&record(offset)));
-        assert_eq!(to_commit(&unfinished), None, "nothing is finished");
-        unfinished.finish(&place(), numbers[1]);
-        unfinished.finish(&place(), numbers[2]);
-        assert_eq!(to_commit(&unfinished), None);
-        unfinished.finish(&place(), numbers[0]);
-        assert_eq!(to_commit(&unfinished), Some(45));
-        let offsets = unfinished.to_commit();
-        assert_eq!(to_commit(&unfinished), Some(45), "a failed commit is repeated");
-        unfinished.committed(&offsets);
-        assert_eq!(to_commit(&unfinished), None);
-        unfinished.finish(&place(), numbers[3]);
-        assert_eq!(to_commit(&unfinished), Some(46));
+        let ids = [40, 41, 44, 45].map(|offset| unfinished.begin(Offset::new(offset)));
+        for (id, expected) in [(ids[1], 40), (ids[2], 40), (ids[0], 45), (ids[3], 46)] {
+            assert!(unfinished.end(id));
+            assert_eq!(finished(&unfinished), Some(expected));
+        }
     }
 
     #[test]
-    fn work_on_former_assignment_is_ignored() {
+    fn work_from_before_a_seek_is_ignored() {
         let mut unfinished = Unfinished::default();
-        let former = [40, 41].map(|offset| unfinished.begin(&record(offset)));
-        // The partition went to another member and came back.
-        let now = unfinished.begin(&record(41));
-        for number in former {
-            unfinished.finish(&place(), number);
+        let [kept, former] = [40, 41].map(|offset| unfinished.begin(Offset::new(offset)));
+        unfinished.forget_from(Offset::new(41));
+        let again = unfinished.begin(Offset::new(41));
+        assert!(unfinished.end(kept) && !unfinished.end(former));
+        assert_eq!(finished(&unfinished), Some(41));
+        unfinished.end(again);
+        assert_eq!(finished(&unfinished), Some(42));
+    }
+
+    #[test]
+    fn records_of_a_stream_may_begin_in_any_order() {
+        for seed in 0..200 {
+            let mut rng = fastrand::Rng::with_seed(seed);
+            let mut left: Vec<_> = (0..30).filter(|_| rng.bool()).map(Offset::new).collect();
+            let mut unfinished = Unfinished::default();
+            for offset in &left {
+                unfinished.add_unmarked(*offset);
+            }
+            rng.shuffle(&mut left);
+            let end = Offset::new(30);
+            while let Some(offset) = left.pop() {
+                let id = unfinished.begin(offset);
+                unfinished.end(id);
+                let first = left.iter().copied().fold(end, Offset::min);
+                assert_eq!(unfinished.limit(end), first, "seed {seed}");
+            }
         }
-        assert_eq!(to_commit(&unfinished), None);
-        unfinished.finish(&place(), now);
-        assert_eq!(to_commit(&unfinished), Some(42));
     }
 }

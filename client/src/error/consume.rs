@@ -137,6 +137,15 @@ pub enum ConsumeError {
 }
 
 impl ConsumeError {
+    /// Whether the cause may pass by itself. A consumer then goes on at its next call, and a failed
+    /// `build` may be repeated.
+    pub const fn is_temporary(&self) -> bool {
+        matches!(
+            self,
+            Self::Unreachable { .. } | Self::Refused { code: ErrorCode::InstanceInUse, .. }
+        )
+    }
+
     /// The fact that the error code does not tell, if there is one.
     pub fn detail(&self) -> Option<RefusalDetail> {
         match self {

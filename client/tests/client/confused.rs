@@ -71,6 +71,7 @@ async fn close_waits_for_last_commit() {
     let (cluster, client) = cluster(1, 3).await;
     let mut consumer = subscribed(&client).build().await.unwrap();
     next(&mut consumer).await;
+    next(&mut consumer).await;
     let gate = hold_commits(&cluster);
     let closing = tokio::spawn(consumer.close());
     heartbeats_more(&cluster, 3).await;

@@ -13,7 +13,11 @@ use thalweg_harness::{until, within};
 
 use crate::support::{FakeCluster, PartitionLog};
 
-async fn cluster(brokers: usize, partitions: usize, records: usize) -> (FakeCluster, Client) {
+pub(crate) async fn cluster(
+    brokers: usize,
+    partitions: usize,
+    records: usize,
+) -> (FakeCluster, Client) {
     let cluster = FakeCluster::start(brokers).await;
     cluster.create("events", partitions);
     let client = Client::builder().bootstrap(cluster.address(0)).build().unwrap();
@@ -27,7 +31,7 @@ async fn cluster(brokers: usize, partitions: usize, records: usize) -> (FakeClus
     (cluster, client)
 }
 
-fn subscribed(client: &Client) -> ConsumerBuilder {
+pub(crate) fn subscribed(client: &Client) -> ConsumerBuilder {
     client.consumer().group("g").subscribe(["events"]).auto_commit(Duration::from_millis(30))
 }
 
@@ -35,7 +39,7 @@ async fn next(consumer: &mut Consumer) -> i64 {
     within(consumer.next()).await.unwrap().unwrap().offset.get()
 }
 
-fn committed(cluster: &FakeCluster) -> Vec<i64> {
+pub(crate) fn committed(cluster: &FakeCluster) -> Vec<i64> {
     cluster.state().groups.offsets.values().map(|(offset, _, _)| *offset).collect()
 }
 
@@ -50,6 +54,7 @@ async fn loading_and_moved_coordinators_are_retried() {
     assert_eq!([next(&mut consumer).await, next(&mut consumer).await], [1, 2]);
     until("committing at the new one", || committed(&cluster) == [2]).await;
     assert_eq!(consumer.member_id(), id, "the same membership");
+    consumer.commit().await.unwrap();
     consumer.close().await.unwrap();
     assert_eq!(committed(&cluster), [3]);
     assert!(cluster.state().groups.members.is_empty(), "the member has left");

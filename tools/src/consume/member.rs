@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use thalweg_client::{
-    Client, CommitError, ConsumeError, ConsumedRecord, Consumer, Event, GroupEvent, GroupPartition,
-    GroupState, Offset, TimestampMs,
+    Client, ConsumeError, ConsumedRecord, Consumer, Event, GroupEvent, GroupPartition, GroupState,
+    Offset, TimestampMs,
 };
 use thalweg_command::console::Console;
 use thalweg_command::signals::EndSignals;
@@ -253,12 +253,7 @@ impl Member<'_> {
                 // A full pipe never lets the loop wait, and timers need the task to yield.
                 yield_now().await;
             }
-            Step::Commit => {
-                self.commit(console).await;
-                if self.ending.is_none() && self.args.ends() && self.has_nothing_to_read().await {
-                    self.end(Ok(()));
-                }
-            }
+            Step::Commit => self.commit(console).await,
             Step::Idle(Ok(())) => match self.has_unread().await {
                 Ok(true) => self.idle.reset(),
                 result => self.end(result.map(drop)),
@@ -363,7 +358,7 @@ impl Member<'_> {
         };
         match committed {
             Ok(()) => self.output.committed(),
-            Err(error @ CommitError::NotMember { .. }) => {
+            Err(error) if error.is_partition_lost() => {
                 self.output.committed();
                 console.note(&format!(
                     "warning: {error}; what was not committed is read again, maybe by another member"

@@ -40,7 +40,7 @@ async fn current_records_are_committed_by_the_next_call() {
     within(consumer.close()).await.unwrap();
     let mut consumer = subscribed(&client, &["events"]).build().await.unwrap();
     let record = within(consumer.next()).await.unwrap().unwrap();
-    assert_eq!(record.offset, Offset::new(3), "close commits like the next call");
+    assert_eq!(record.offset, Offset::new(2), "close leaves out the last record, too");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -58,9 +58,11 @@ async fn explicit_commits_with_metadata_and_refusals() {
     assert_eq!(committed.offset, Offset::new(2));
     assert_eq!(committed.leader_epoch, second.leader_epoch);
     let note = CommitOffset::after(&first).metadata("half way");
+    consumer.seek("events", 0, StartAt::Offset(second.offset)).await.unwrap();
     within(consumer.commit_offsets([note])).await.unwrap();
     let committed = within(consumer.committed("events", 0)).await.unwrap().unwrap();
     assert_eq!((committed.offset, committed.metadata.as_str()), (Offset::new(1), "half way"));
+    within(consumer.next()).await.unwrap().unwrap();
     within(consumer.commit()).await.unwrap();
     let committed = within(consumer.committed("events", 0)).await.unwrap().unwrap();
     assert_eq!((committed.offset, committed.metadata.as_str()), (Offset::new(2), ""));
@@ -70,7 +72,7 @@ async fn explicit_commits_with_metadata_and_refusals() {
     let error = within(consumer.commit_offsets([beyond, good])).await.unwrap_err();
     let CommitError::Partitions { failed, of: 2, .. } = &error else { panic!("{error}") };
     assert_eq!((failed.len(), failed[0].code), (1, ErrorCode::OffsetBeyondEnd), "{error}");
-    let long = CommitOffset::new("events", 0, Offset::new(1)).metadata("x".repeat(5000));
+    let long = CommitOffset::new("events", 0, Offset::new(2)).metadata("x".repeat(5000));
     let error = within(consumer.commit_offsets([long])).await.unwrap_err();
     assert_eq!(error.code(), Some(ErrorCode::OffsetMetadataTooLarge), "{error}");
     assert!(within(consumer.committed("nosuch", 0)).await.is_err());
@@ -108,9 +110,9 @@ async fn commits_without_group_membership() {
     create(&client, "events", 1, &[]).await;
     let producer = client.producer().build().await.unwrap();
     publish(&producer, "events", 0, &numbered("v", 5)).await;
-    let builder = || client.consumer().group(GROUP).topic("events", StartAt::Earliest);
+    let builder = || client.consumer().group(GROUP).topic("events", StartAt::Earliest).standalone();
     let mut consumer = builder().build().await.unwrap();
-    for _ in 0..3 {
+    for _ in 0..4 {
         within(consumer.next()).await.unwrap().unwrap();
     }
     within(consumer.close()).await.unwrap();

@@ -97,6 +97,13 @@ impl FetchBuffer {
         }
     }
 
+    /// Notes that other members may read these partitions.
+    pub(crate) fn release_partitions(&self, slots: &[usize]) {
+        for state in slots.iter().filter_map(|slot| self.partitions.get(*slot)) {
+            state.progress.release();
+        }
+    }
+
     /// The start offset of a partition that was assigned again, until the handle has reached it.
     pub(crate) fn unseen_start(&self, slot: usize) -> Option<Offset> {
         let state = self.partitions.get(slot)?;

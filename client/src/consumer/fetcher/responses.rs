@@ -201,6 +201,7 @@ impl Fetcher {
         }
         state.retry_at = None;
         state.high_watermark = Some(one.high_watermark).filter(|end| *end != Offset::NONE);
+        state.was_fetched = true;
         if let Some(broker) = one.preferred_replica
             && let Some(leader) = self.router.leader(&state.topic, state.partition)
         {

@@ -7,8 +7,8 @@
 //!
 //! Invariants: a partition that the member keeps is never interrupted by changes of others; a
 //! revoked partition is reported as released only when the application has finished with it or the
-//! drain timeout has expired; an automatic commit covers only records that were followed by the
-//! application's next call.
+//! drain timeout has expired; a commit covers only what the partition's
+//! [progress](super::progress) allows.
 
 mod initial_partitions;
 mod member;

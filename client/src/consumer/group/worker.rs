@@ -9,6 +9,7 @@ mod closing;
 mod commits;
 mod owned;
 mod partitions;
+mod spare;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -40,6 +41,7 @@ use closing::Closing;
 pub(crate) use commits::{CommitItem, ExplicitCommit};
 use commits::{Commits, PendingCommit};
 use owned::OwnedPartition;
+use spare::Spare;
 
 /// A command from the handle to the worker.
 #[derive(Debug)]
@@ -70,6 +72,7 @@ enum Outcome {
         sent: PendingCommit,
         answer: Result<CommitOffsetsResponse, CallError>,
     },
+    Spare(Spare),
 }
 
 /// The consumer's handle of the worker task.
@@ -166,6 +169,7 @@ pub(crate) struct GroupTask {
     is_fetching_offsets: bool,
     fetch_offsets_at: Instant,
     fetch_backoff: Backoff,
+    spare: Spare,
     commits: Commits,
     closing: Option<Closing>,
     polls_seen: u64,
@@ -217,6 +221,7 @@ impl GroupStart {
             assignments: 0,
             is_fetching_offsets: false,
             fetch_offsets_at: started_at,
+            spare: Spare::AskAt(started_at),
             closing: None,
             polls_seen: 0,
             last_poll: started_at,
@@ -269,6 +274,7 @@ impl GroupTask {
         self.release_finished(now);
         self.send_heartbeat(now);
         self.fetch_offsets(now);
+        self.ask_whether_spare(now);
         self.commit_due(now);
         // Without a membership, only a queued commit needs the coordinator.
         self.find_coordinator(now);
@@ -296,6 +302,7 @@ impl GroupTask {
                 self.start_found(topic_partition, assignment, outcome);
             }
             Outcome::Committed { sent, answer } => self.committed(sent, answer),
+            Outcome::Spare(spare) => self.spare = spare,
         }
     }
 

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use super::super::commit::{CommitError, CommitOffset, Committed, GroupPartition};
 use super::super::committer::Committer;
 use super::super::consumed::ConsumedRecord;
-use super::super::fetch_buffer::Activity;
+use super::super::fetch_buffer::PartitionState;
 use super::super::group::{GroupHandle, GroupStart, GroupTaskCommand, InitialPartitions};
 use super::super::group_event::Event;
 use super::super::start::{committed_in, consume_error};
@@ -25,10 +25,16 @@ impl Consumer {
     /// Joins the group, or with a manual assignment only prepares for commits.
     pub(super) async fn join(&mut self, mut start: GroupStart) -> Result<(), ConsumeError> {
         let is_member = self.options.group.subscription.is_some();
-        if let (Some(wanted), StartAt::Latest) =
-            (&self.options.group.subscription, self.options.group.start)
-        {
-            start.initial_partitions = Some(InitialPartitions::ask(&self.router, wanted).await?);
+        if let Some(wanted) = &self.options.group.subscription {
+            // Nobody waits for a topic whose end is now.
+            for topic in wanted.names.iter().filter(|_| self.options.stop_at_end) {
+                let operation = format!("find topic {topic}");
+                self.router.topic_id(&operation, topic).await.map_err(consume_error)?;
+            }
+            if self.options.group.start == StartAt::Latest {
+                start.initial_partitions =
+                    Some(InitialPartitions::ask(&self.router, wanted).await?);
+            }
         }
         let (handle, joined) = start.spawn();
         self.group = Some(handle);
@@ -71,11 +77,18 @@ impl Consumer {
     /// handled: partitions of a [`GroupEvent::Revoking`](crate::GroupEvent::Revoking) are released
     /// then, so the application has time to finish and commit its work.
     pub async fn next_event(&mut self) -> Option<Result<Event, ConsumeError>> {
-        self.shared.buffer().want_events();
+        self.want_events();
         std::future::poll_fn(|context| self.poll_event(context)).await
     }
 
-    fn poll_event(&mut self, context: &Context<'_>) -> Poll<Option<Result<Event, ConsumeError>>> {
+    pub(crate) fn want_events(&self) {
+        self.shared.buffer().want_events();
+    }
+
+    pub(crate) fn poll_event(
+        &mut self,
+        context: &Context<'_>,
+    ) -> Poll<Option<Result<Event, ConsumeError>>> {
         self.takes_events = true;
         let polled = self.poll_record(context);
         self.takes_events = false;
@@ -87,22 +100,25 @@ impl Consumer {
     }
 
     /// Commits the position of every partition. All returned records count as done, including the
-    /// last one.
+    /// last one, up to the first unfinished [`Work`](crate::Work).
     pub async fn commit(&mut self) -> Result<(), CommitError> {
         let items = {
             let buffer = self.shared.buffer();
             let mut items = Vec::new();
             for (slot, (cursor, state)) in self.cursors.iter().zip(&buffer.partitions).enumerate() {
                 // A partition that is being revoked can be committed until it is released.
-                let is_gone = cursor.progress.is_over() && buffer.is_released(slot);
-                if is_gone || cursor.position == cursor.progress.committed() {
-                    continue;
+                let is_gone = cursor.progress.is_over()
+                    && buffer.is_released(slot)
+                    && !cursor.progress.delays_release(true);
+                let offset = cursor.progress.declare_done(cursor.position);
+                if !is_gone && offset != cursor.progress.committed() {
+                    items.push(cursor.commit_item(state.id, offset));
                 }
-                items.push(cursor.commit_item(state.id));
             }
             items
         };
-        self.committer().send(items, None).await
+        self.committer().send(items, None).await?;
+        self.shared.buffer().abandoned().map_or(Ok(()), Err)
     }
 
     /// Commits the given records as done, and with them all earlier records of their partitions.
@@ -125,7 +141,7 @@ impl Consumer {
         self.committer().commit_records(records).await
     }
 
-    /// Commits the given offsets with their metadata.
+    /// Commits the given offsets with their metadata, as [`Committer::commit_offsets`] does.
     pub async fn commit_offsets(
         &self,
         offsets: impl IntoIterator<Item = CommitOffset>,
@@ -135,12 +151,12 @@ impl Consumer {
 
     /// Returns a handle that commits from other tasks, also for records that finish out of order.
     pub fn committer(&self) -> Committer {
+        self.knows_committer.get_or_init(|| ());
         Committer {
             router: Arc::clone(&self.router),
             options: Arc::clone(&self.options),
             shared: Arc::clone(&self.shared),
             commands: self.group.as_ref().map(GroupHandle::commands),
-            tracker: Arc::clone(&self.tracker),
         }
     }
 
@@ -182,11 +198,19 @@ impl Consumer {
 
     /// The partitions that are read now.
     pub fn assignment(&self) -> Vec<GroupPartition> {
-        let buffer = self.shared.buffer();
-        let assigned = buffer.partitions.iter().filter(|state| state.activity != Activity::Gone);
-        let named = assigned
-            .map(|state| GroupPartition { topic: state.topic.clone(), partition: state.partition });
-        named.collect()
+        self.shared.buffer().assigned().map(PartitionState::group_partition).collect()
+    }
+
+    /// Waits until the group has given this member partitions, or has none for it, and returns
+    /// them. A later rebalance may change them. Returns at once unless the consumer has subscribed.
+    pub async fn assigned(&self) -> Vec<GroupPartition> {
+        if self.options.group.subscription.is_some() {
+            let mut is_assigned = self.shared.is_assigned.subscribe();
+            self.shared.released.notify_one();
+            // The sender lives as long as this consumer.
+            drop(is_assigned.wait_for(|is_assigned| *is_assigned).await);
+        }
+        self.assignment()
     }
 
     /// The current member id, as the broker reports it; `None` when the consumer is not a member.
@@ -195,11 +219,12 @@ impl Consumer {
         self.group.as_ref().filter(|_| is_member).map(GroupHandle::member_id)
     }
 
-    /// Closes the consumer. Commits all returned records as done (unless commits are manual) and
-    /// leaves the group at once, so that other members take over within a second. A static member
-    /// leaves temporarily: its partitions stay reserved for its session timeout.
+    /// Closes the consumer. Commits the finished records (unless commits are manual) and leaves
+    /// the group at once, so that other members take over within a second. A static member leaves
+    /// temporarily: its partitions stay reserved for its session timeout.
     ///
-    /// Dropping a consumer does the same in the background, except for the last returned record.
+    /// The last returned record is left out, because its work may have failed. If it is done, call
+    /// [`Self::commit`] first. Dropping a consumer closes it in the background.
     pub async fn close(self) -> Result<(), CommitError> {
         self.end(false).await
     }
@@ -212,10 +237,7 @@ impl Consumer {
         self.end(true).await
     }
 
-    async fn end(mut self, for_good: bool) -> Result<(), CommitError> {
-        if let Some(cursor) = self.current_slot.take().and_then(|slot| self.cursors.get(slot)) {
-            cursor.progress.set_done(cursor.position);
-        }
+    async fn end(self, for_good: bool) -> Result<(), CommitError> {
         let Some(group) = &self.group else {
             return Ok(());
         };

@@ -1,13 +1,12 @@
 //! The position of a consumer in each partition: seek, pause and resume; its lag and the log ends.
 
-use std::sync::Arc;
-
 use futures_util::future::try_join_all;
 use thalweg_protocol::native::OffsetQuery;
 use thalweg_protocol::{Offset, PartitionIndex, TopicName};
 
+use super::super::commit::GroupPartition;
 use super::super::consumed::Lag;
-use super::super::fetch_buffer::{Activity, PartitionState};
+use super::super::fetch_buffer::Activity;
 use super::super::start::{consume_error, resolve};
 use super::super::start_at::StartAt;
 use super::Consumer;
@@ -47,7 +46,7 @@ impl Consumer {
         let Some(cursor) = self.cursors.get_mut(slot) else {
             return;
         };
-        cursor.position = offset;
+        cursor.set_position(offset);
         let activity = match is_paused {
             _ if offset >= cursor.stop => Activity::Finished,
             true => Activity::Paused,
@@ -62,6 +61,16 @@ impl Consumer {
         self.shared.wake.notify_one();
     }
 
+    /// Waits until the consumer is [assigned](Self::assigned), and moves all its partitions. In a
+    /// group, the partitions of other members keep their offsets.
+    pub async fn seek_all(&mut self, at: StartAt) -> Result<(), ConsumeError> {
+        let at = at.fixed();
+        for GroupPartition { topic, partition } in self.assigned().await {
+            self.seek(topic.as_str(), partition, at).await?;
+        }
+        Ok(())
+    }
+
     /// Stops returning records of a partition until [`Self::resume`]. Discards its prefetched data
     /// to free memory for other partitions.
     pub fn pause(
@@ -70,10 +79,7 @@ impl Consumer {
         partition: impl Into<Partition>,
     ) -> Result<(), ConsumeError> {
         let slot = self.slot_of(topic, partition.into().0)?;
-        if self.activity(slot) == Some(Activity::Reading) {
-            let position = self.cursors.get(slot).map(|cursor| cursor.position);
-            self.restart(slot, position.unwrap_or(Offset::ZERO), true);
-        }
+        self.set_paused(slot, true);
         Ok(())
     }
 
@@ -84,11 +90,16 @@ impl Consumer {
         partition: impl Into<Partition>,
     ) -> Result<(), ConsumeError> {
         let slot = self.slot_of(topic, partition.into().0)?;
-        if self.activity(slot) == Some(Activity::Paused) {
-            let position = self.cursors.get(slot).map(|cursor| cursor.position);
-            self.restart(slot, position.unwrap_or(Offset::ZERO), false);
-        }
+        self.set_paused(slot, false);
         Ok(())
+    }
+
+    pub(crate) fn set_paused(&mut self, slot: usize, is_paused: bool) {
+        let before = if is_paused { Activity::Reading } else { Activity::Paused };
+        if self.activity(slot) == Some(before) {
+            let position = self.cursors.get(slot).map(|cursor| cursor.position);
+            self.restart(slot, position.unwrap_or(Offset::ZERO), is_paused);
+        }
     }
 
     pub(super) fn activity(&self, slot: usize) -> Option<Activity> {
@@ -114,32 +125,12 @@ impl Consumer {
     pub fn position(&self, topic: &str, partition: impl Into<Partition>) -> Option<Offset> {
         let buffer = self.shared.buffer();
         let slot = buffer.find_assigned(topic, partition.into().0)?;
-        Some(self.position_of(slot, buffer.partitions.get(slot)?))
+        Some(buffer.partitions.get(slot)?.progress.position())
     }
 
-    /// Position and lag of each partition, as of its last fetch.
+    /// Position and lag of each partition, also of a paused one.
     pub fn lag(&self) -> Vec<Lag> {
-        let buffer = self.shared.buffer();
-        let partitions = buffer.partitions.iter().enumerate();
-        let assigned = partitions.filter(|(_, state)| state.activity != Activity::Gone);
-        let lag = assigned.map(|(slot, state)| {
-            let position = self.position_of(slot, state);
-            Lag {
-                topic: state.topic.clone(),
-                partition: state.partition,
-                position,
-                high_watermark: state.high_watermark,
-                records: state.high_watermark.map(|end| end.since(position).max(0)),
-            }
-        });
-        lag.collect()
-    }
-
-    /// The handle's position, or the partition's start offset if the handle has not reached it yet.
-    fn position_of(&self, slot: usize, state: &PartitionState) -> Offset {
-        let cursor = self.cursors.get(slot);
-        let cursor = cursor.filter(|cursor| Arc::ptr_eq(&cursor.progress, &state.progress));
-        cursor.map_or(state.begin, |cursor| cursor.position)
+        self.metrics().lag()
     }
 
     /// The size of the prefetched data, in bytes.

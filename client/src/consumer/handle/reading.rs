@@ -3,7 +3,8 @@
 //!
 //! A *chunk* is one partition's data from one fetch response. A partition is named by its [buffer
 //! slot](crate::consumer::fetch_buffer). Its *cursor* has the next offset to return. Records are
-//! *done*, and may be committed automatically, once the application makes its next call.
+//! *done*, and may be committed automatically, once the application makes its next call, unless
+//! their [progress](crate::consumer::progress) lists them as unfinished.
 
 use std::task::{Context, Poll};
 
@@ -14,7 +15,7 @@ use super::super::consumed::{ConsumedBatch, ConsumedRecord};
 use super::super::fetch_buffer::{Activity, BufferedItem};
 use super::super::options::OnCorrupt;
 use super::{Chunk, Consumer, NO_STOP, OpenBatch, PartitionCursor};
-use crate::error::ConsumeError;
+use crate::error::{ConfigError, ConsumeError};
 
 impl Consumer {
     pub(super) fn poll_record(
@@ -43,15 +44,20 @@ impl Consumer {
         if self.committing.is_some() {
             self.apply_commit_outcome()?;
         }
-        if let Some(cursor) = self.current_slot.take().and_then(|slot| self.cursors.get(slot)) {
-            cursor.progress.set_done(cursor.position);
-        }
+        self.mark_current_done();
         if !self.releasing.is_empty() {
             let slots = std::mem::take(&mut self.releasing);
             self.shared.buffer().event_handled(&slots);
             self.shared.released.notify_one();
         }
         Ok(())
+    }
+
+    /// Marks the record or batch that was returned last as done.
+    pub(crate) fn mark_current_done(&mut self) {
+        if let Some(slot) = self.current_slot.take() {
+            self.mark_done(slot);
+        }
     }
 
     /// The next record of the open batch; `None` at its end.
@@ -69,7 +75,8 @@ impl Consumer {
                 Some(Ok(record)) if record.offset >= cursor.stop => break,
                 Some(Ok(record)) if !cursor.times.contains(record.timestamp) => {}
                 Some(Ok(record)) => {
-                    cursor.position = record.offset.next();
+                    cursor.set_position(record.offset.next());
+                    self.shared.counters.records.add(1);
                     self.current_slot = Some(open.slot);
                     return Some(Ok(ConsumedRecord {
                         topic: cursor.topic.clone(),
@@ -126,6 +133,7 @@ impl Consumer {
     fn consumed_batch(&mut self, slot: usize, batch: Batch) -> Option<ConsumedBatch> {
         let cursor = self.cursors.get(slot).filter(|cursor| !cursor.progress.is_over())?;
         let next = batch.header.next_offset();
+        self.shared.counters.records.add(u64::try_from(batch.header.record_count).unwrap_or(0));
         let consumed_batch = ConsumedBatch {
             topic: cursor.topic.clone(),
             partition: cursor.partition,
@@ -278,7 +286,7 @@ impl Consumer {
         cursor.position = to;
         cursor.stop = state.stop.unwrap_or(NO_STOP);
         cursor.progress = state.progress.clone();
-        cursor.progress.set_done(to);
+        cursor.progress.restart(to);
     }
 
     /// Marks all records below the partition's position as done.
@@ -315,7 +323,7 @@ impl Consumer {
         let Some(cursor) = self.cursors.get_mut(slot) else {
             return;
         };
-        cursor.position = cursor.position.max(next.min(cursor.stop));
+        cursor.set_position(cursor.position.max(next.min(cursor.stop)));
         if cursor.position >= cursor.stop {
             self.end_partition(slot, Activity::Finished);
         }
@@ -354,6 +362,12 @@ impl Consumer {
     /// Handles a damaged batch: skips it if [`OnCorrupt::Skip`] is set, otherwise stops the
     /// partition.
     fn corrupt(&mut self, slot: usize, batch: &Batch, message: &str) -> Option<ConsumeError> {
+        // A batch in a codec that this program lacks is not damaged, so it is never skipped.
+        if let Ok(Err(error)) = batch.header.attributes.compression().map(ConfigError::check_codec)
+        {
+            self.end_partition(slot, Activity::Stopped);
+            return Some(error.into());
+        }
         let cursor = self.cursors.get(slot)?;
         let next_good = batch.header.next_offset();
         let error = ConsumeError::Corrupt {

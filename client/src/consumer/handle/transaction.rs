@@ -50,7 +50,8 @@ impl Consumer {
         let buffer = self.shared.buffer();
         let partitions = self.cursors.iter().zip(&buffer.partitions);
         let moved = partitions.filter(|(cursor, _)| cursor.has_uncommitted());
-        let items = moved.map(|(cursor, state)| cursor.commit_item(state.id)).collect();
+        let items = moved.map(|(cursor, state)| cursor.commit_item(state.id, cursor.position));
+        let items = items.collect();
         Ok(Positions { committer: self.committer(), items })
     }
 
@@ -96,7 +97,7 @@ impl Consumer {
             let moved = self.cursors.get(slot).filter(|cursor| cursor.has_uncommitted());
             if let Some(cursor) = moved {
                 let stable = cursor.progress.stable();
-                cursor.progress.set_done(stable);
+                cursor.progress.restart(stable);
                 let is_paused = self.activity(slot) == Some(Activity::Paused);
                 self.restart(slot, stable, is_paused);
             }

@@ -149,5 +149,6 @@ pub(super) async fn report_once(client: &Client) -> Result<(), Failure> {
     for _ in 0..REPORTED_RECORDS {
         consumer.next().await.transpose()?;
     }
+    consumer.commit().await?;
     Ok(consumer.close().await?)
 }

@@ -75,6 +75,7 @@ impl GroupTask {
             let mut buffer = self.shared.buffer();
             let all: Vec<_> = (0..buffer.partitions.len()).collect();
             buffer.drop_partitions(&all);
+            buffer.release_partitions(&all);
             buffer.set_open(false);
         }
         let then = Then::End { for_good, reply };

@@ -17,7 +17,7 @@ use super::owned::OwnedPartition;
 use super::{GroupTask, Outcome};
 use crate::clock::{Instant, millis, now};
 use crate::consumer::commit::{CommitError, FailedCommit, GroupPartition};
-use crate::consumer::fetch_buffer::Activity;
+use crate::consumer::fetch_buffer::{Activity, PartitionState};
 use crate::consumer::group_event::GroupEvent;
 use crate::consumer::progress::ConsumerProgress;
 use crate::error::CallError;
@@ -34,6 +34,24 @@ pub(crate) struct CommitItem {
     pub(crate) metadata: String,
     /// The assignment in which the offset was read. Updated after the commit.
     pub(crate) progress: Option<Arc<ConsumerProgress>>,
+}
+
+impl CommitItem {
+    /// An offset of the partition's current assignment.
+    pub(crate) fn of(state: &PartitionState, offset: Offset) -> Self {
+        Self {
+            topic_partition: TopicPartition::new(state.id, state.partition),
+            topic: state.topic.clone(),
+            offset,
+            leader_epoch: state.progress.epoch_at(offset),
+            metadata: String::new(),
+            progress: Some(state.progress.clone()),
+        }
+    }
+
+    fn moves_back(&self) -> bool {
+        self.progress.as_ref().is_some_and(|it| it.moves_back(self.offset))
+    }
 }
 
 /// A commit that the application has asked for.
@@ -194,16 +212,11 @@ impl GroupTask {
             };
             // Commit the start offset, too. Otherwise the next owner could start at a later log end
             // if this member dies before its first commit.
-            let done = state.progress.done();
-            if is_selected && done != state.progress.committed() && state.has_position() {
-                items.push(CommitItem {
-                    topic_partition: TopicPartition::new(state.id, state.partition),
-                    topic: state.topic.clone(),
-                    offset: done,
-                    leader_epoch: state.progress.epoch(),
-                    metadata: String::new(),
-                    progress: Some(state.progress.clone()),
-                });
+            let finished = state.progress.finished();
+            let is_news =
+                finished != state.progress.committed() && !state.progress.moves_back(finished);
+            if is_selected && is_news && state.has_position() {
+                items.push(CommitItem::of(state, finished));
             }
         }
         items.sort_by_key(|item| item.topic_partition);
@@ -217,6 +230,8 @@ impl GroupTask {
         {
             if now >= self.commits.next_auto {
                 self.commits.next_auto = now + interval;
+                let abandoned = self.shared.buffer().abandoned();
+                self.report_failure(abandoned.map_or(Ok(()), Err));
                 let items = self.uncommitted(None);
                 if !items.is_empty() {
                     let deadline = now + interval.max(self.router.options().request_timeout);
@@ -229,6 +244,7 @@ impl GroupTask {
     }
 
     fn finish(&mut self, sent: PendingCommit, outcome: Result<(), CommitError>) {
+        self.shared.counters.failed_commits.add(u64::from(outcome.is_err()));
         match sent.purpose {
             AfterCommit::Explicit(reply) | AfterCommit::Transaction(_, reply) => {
                 drop(reply.send(outcome));
@@ -314,7 +330,11 @@ impl GroupTask {
     /// assignments has ended, or its deadline has passed.
     fn take_settled(&mut self, now: Instant) -> Option<(PendingCommit, Result<(), CommitError>)> {
         let membership = self.membership();
-        let first = self.commits.queue.pop_front()?;
+        let mut first = self.commits.queue.pop_front()?;
+        // Checked only now, because the commits of several tasks arrive in any order.
+        if first.transaction().is_none() {
+            first.items.retain(|item| !item.moves_back());
+        }
         let group = self.group.clone();
         let outcome = if first.items.is_empty() {
             Ok(())
@@ -450,7 +470,14 @@ impl GroupTask {
         if failed.is_empty() {
             return Ok(());
         }
-        Err(CommitError::Partitions { group: self.group.clone(), failed, of: items.len() })
+        let group = self.group.clone();
+        let was_read = items.iter().all(|item| item.progress.is_some());
+        if was_read && failed.iter().all(|one| one.code == ErrorCode::NotOwned) {
+            let lost: Vec<_> = failed.iter().map(|one| one.partition.to_string()).collect();
+            let message = format!("it has lost {}", lost.join(", "));
+            return Err(CommitError::NotMember { group, message });
+        }
+        Err(CommitError::Partitions { group, failed, of: items.len() })
     }
 }
 

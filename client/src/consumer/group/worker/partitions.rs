@@ -250,7 +250,7 @@ impl GroupTask {
     }
 
     /// Keeps the stream open while the group may assign partitions. With `stop_at_end`, the stream
-    /// ends when all owned partitions have reached their ends.
+    /// ends when all owned partitions have reached their ends, or the group has none to give.
     pub(super) fn update_open(&self) {
         let Some(member) = &self.member else {
             return;
@@ -263,8 +263,10 @@ impl GroupTask {
                 .is_some_and(|state| !matches!(state.activity, Activity::Gone)),
             _ => false,
         };
-        let ends_with_owned =
-            self.options.stop_at_end && !self.owned.is_empty() && self.owned.values().all(is_read);
+        let is_assigned =
+            if self.owned.is_empty() { self.is_spare() } else { self.owned.values().all(is_read) };
+        self.shared.is_assigned.send_replace(is_assigned || member.is_out());
+        let ends_with_owned = self.options.stop_at_end && is_assigned;
         let is_open = !member.is_failed() && !self.is_ending() && !ends_with_owned;
         buffer.set_open(is_open);
     }
@@ -313,7 +315,11 @@ impl GroupTask {
             let buffer = self.shared.buffer();
             for (topic_partition, owned) in &self.owned {
                 if let Stage::Revoking { slot, until, .. } = owned.stage {
-                    if buffer.is_released(slot) {
+                    let is_idle = buffer.is_released(slot);
+                    let is_manual = self.commits.are_manual();
+                    let state = buffer.partitions.get(slot);
+                    let is_delayed = state.is_some_and(|it| it.progress.delays_release(is_manual));
+                    if is_idle && !is_delayed {
                         in_time.push((*topic_partition, slot));
                     } else if now >= until {
                         late.push((*topic_partition, slot));
@@ -361,9 +367,10 @@ impl GroupTask {
         }
         self.wake_at = self.wake_at.min(until);
         let event = GroupEvent::Revoked { partitions: names, in_time };
+        let slots: Vec<_> = partitions.iter().map(|(_, slot)| *slot).collect();
+        self.shared.buffer().release_partitions(&slots);
         self.shared.buffer().push_event(event.clone(), Vec::new());
         self.notify(&event);
-        let slots: Vec<_> = partitions.iter().map(|(_, slot)| *slot).collect();
         let items = self.uncommitted(Some(&slots));
         if items.is_empty() || self.commits.are_manual() {
             self.release(&committing);
@@ -403,6 +410,7 @@ impl GroupTask {
         {
             let mut buffer = self.shared.buffer();
             buffer.drop_partitions(&slots);
+            buffer.release_partitions(&slots);
             buffer.push_event(event.clone(), Vec::new());
         }
         self.shared.wake.notify_one();
