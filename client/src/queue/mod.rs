@@ -10,4 +10,4 @@ mod worker;
 
 pub use delivery::{Acknowledgement, Delivery, InvalidReceipt, LockReceipt, Verdict};
 pub use handle::{Queue, QueueMembership};
-pub use worker::{Confirmation, Job, Worker, WorkerBuilder};
+pub use worker::{Confirmation, Job, Worker, WorkerBuilder, WorkerMetrics, WorkerStats};

@@ -87,10 +87,26 @@ fn workers_share_all_records_after_a_kill() {
         workers.iter().flat_map(|worker| worker.output().out.clone()).collect();
     let once: BTreeSet<String> = printed.iter().cloned().collect();
     assert_eq!(once, all(&broker));
-    // Workers commit after each record, so at most one record of each of its partitions is
-    // processed twice.
-    assert!(printed.len() - once.len() <= 6, "{} were printed twice", printed.len() - once.len());
+    // Only the work of the killed worker since its last commit is repeated.
+    let killed: BTreeSet<String> = workers[1].output().out.iter().cloned().collect();
+    let mut seen = BTreeSet::new();
+    let mut repeated = printed.iter().filter(|line| !seen.insert(*line));
+    assert_eq!(repeated.find(|line| !killed.contains(*line)), None);
     assert_eq!(describe(&broker, "pool")["lag_records"], 0);
+}
+
+#[test]
+fn typed_service_bills_and_stops_cleanly() {
+    let (_folder, broker) = broker("1");
+    broker.run(&["topic", "create", "purchases", "--partitions", "1"]).good();
+    let lines = b"{\"customer\":\"ada\",\"cents\":950}\n{\"customer\":\"ada\",\"cents\":120}\n";
+    broker.run_with(&["produce", "purchases", "--key-field", "customer"], lines).good();
+    let mut service = MemberProcess::spawn(&mut example("typed_service", &broker, &[]));
+    service.wait_for("both purchases", |said| said.err.len() == 2);
+    assert_eq!(service.interrupt().code(), Some(0), "{:?}", service.output().err);
+    assert_eq!(service.output().err, ["billed 950 cents to ada", "billed 120 cents to ada"]);
+    assert_eq!(describe(&broker, "billing")["lag_records"], 0);
+    assert!(include_str!("../../../client/examples/typed_service.rs").lines().count() <= 25);
 }
 
 /// All rows of the table, including duplicates.

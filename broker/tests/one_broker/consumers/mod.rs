@@ -7,5 +7,7 @@
 mod commits;
 mod lives;
 mod members;
+mod processing;
+mod random_faults;
 mod sharing;
 mod sight;

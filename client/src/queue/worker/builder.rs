@@ -20,6 +20,7 @@ const CONCURRENCY_MAX: u64 = 100_000;
 #[derive(Clone, Debug)]
 #[must_use = "`build` starts the worker"]
 pub struct WorkerBuilder {
+    client: Client,
     queue: Queue,
     options: Options,
 }
@@ -31,7 +32,7 @@ impl Client {
     pub fn worker(&self, group: impl Into<String>) -> WorkerBuilder {
         let options =
             Options { concurrency: 1, renew_for: Duration::from_hours(1), jobs_max: usize::MAX };
-        WorkerBuilder { queue: self.queue(group), options }
+        WorkerBuilder { client: self.clone(), queue: self.queue(group), options }
     }
 }
 
@@ -67,7 +68,7 @@ impl WorkerBuilder {
 
     fn join(self) -> BoxFuture<'static, Result<Worker, AdminError>> {
         Box::pin(async move {
-            let Self { queue, options } = self;
+            let Self { client, queue, options } = self;
             in_range("concurrency", options.concurrency as u64, 1, CONCURRENCY_MAX)?;
             duration("renew_for", options.renew_for, 0)?;
             let member = MemberId::from_bytes(fastrand::u128(..).to_be_bytes()).to_string();
@@ -76,7 +77,9 @@ impl WorkerBuilder {
             let (sender, jobs) = mpsc::unbounded_channel();
             let (decisions, decided) = mpsc::unbounded_channel();
             let driver = Driver::new(Arc::new(queue), member.clone(), options, sender, decisions);
-            Ok(Worker { jobs, member, driver: tokio::spawn(driver.run(membership, decided)) })
+            let metrics = driver.metrics();
+            let driver = tokio::spawn(driver.run(membership, decided));
+            Ok(Worker { client, jobs, member, metrics, driver })
         })
     }
 }

@@ -7,11 +7,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use thalweg_protocol::native::Verdict;
 use thalweg_protocol::{ErrorCode, MemberEpoch, Retry, TopicName};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::time::Instant;
@@ -20,6 +22,7 @@ use super::calls::{self, CallEvent, Response};
 use super::job::{Job, PendingDecision};
 use super::links::{ACKNOWLEDGEMENTS_MAX, Links};
 use super::locks::Locks;
+use super::metrics::{WorkerCounters, WorkerMetrics};
 use crate::clock::now;
 use crate::error::{AdminError, CallError};
 use crate::queue::handle::{Queue, QueueMembership, Round};
@@ -65,6 +68,7 @@ pub(super) struct Driver {
     jobs: Option<JobSender>,
     /// Each job gets a clone.
     decisions: UnboundedSender<PendingDecision>,
+    counters: Arc<WorkerCounters>,
     locks: Locks,
     links: Links,
     calls: FuturesUnordered<BoxFuture<'static, CallEvent>>,
@@ -92,7 +96,9 @@ impl Driver {
         jobs: JobSender,
         decisions: UnboundedSender<PendingDecision>,
     ) -> Self {
+        let counters = WorkerCounters { queue: queue.group.clone(), ..Default::default() };
         Self {
+            counters: Arc::new(counters),
             queue,
             member,
             topics: Vec::new(),
@@ -112,6 +118,10 @@ impl Driver {
             solo: Solo::Off,
             drain_max: DRAIN_MIN,
         }
+    }
+
+    pub(super) fn metrics(&self) -> WorkerMetrics {
+        WorkerMetrics(Arc::clone(&self.counters))
     }
 
     /// Works until the worker has stopped and its jobs have ended, and then leaves the queue.
@@ -139,6 +149,7 @@ impl Driver {
                 () = stopped(self.jobs.as_ref()) => {}
             }
         }
+        self.counters.is_closed.store(true, Ordering::Relaxed);
         let Self { queue, member, calls, .. } = self;
         drop((calls, decided));
         queue.heartbeat(&member, MemberEpoch::LEAVE).await.map(drop)
@@ -199,7 +210,15 @@ impl Driver {
     }
 
     fn on_decision(&mut self, decision: PendingDecision) {
-        self.locks.remove(decision.id);
+        let count = match decision.acknowledgement.wire.verdict {
+            Verdict::Accept => &self.counters.accepted,
+            Verdict::Release => &self.counters.released,
+            Verdict::Reject => &self.counters.rejected,
+            _ => &self.counters.returned,
+        };
+        count.add(1);
+        let was_lost = self.locks.remove(decision.id);
+        self.counters.lost.add(u64::from(was_lost));
         self.unconfirmed.extend(self.links.push(decision));
     }
 
@@ -235,6 +254,7 @@ impl Driver {
             self.unconfirmed.extend(self.links.on_failure(&address));
         }
         self.jobs_left = self.jobs_left.saturating_sub(deliveries.len());
+        self.counters.received.add(deliveries.len() as u64);
         for delivery in deliveries {
             let (id, lost) = self.locks.add(delivery.receipt.clone(), delivery.lock, trip);
             let job = Job::new(id, delivery, lost, self.decisions.clone());

@@ -9,6 +9,8 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinHandle;
 
 use super::job::{Job, closed};
+use super::metrics::WorkerMetrics;
+use crate::client::Client;
 use crate::error::AdminError;
 
 /// A member of a queue. It locks jobs, renews their locks, and sends the acknowledgements of many
@@ -32,11 +34,13 @@ use crate::error::AdminError;
 /// ```
 ///
 /// To work on several jobs at a time, set [`concurrency`](crate::WorkerBuilder::concurrency) and
-/// move each job into a task, as the example `queue_worker` does.
+/// call [`Self::process`].
 ///
 /// Dropping a worker has the effect of [`Self::close`], in the background.
 #[derive(Debug)]
 pub struct Worker {
+    pub(super) client: Client,
+    pub(super) metrics: WorkerMetrics,
     pub(super) jobs: UnboundedReceiver<Result<Job, AdminError>>,
     pub(super) member: String,
     pub(super) driver: JoinHandle<Result<(), AdminError>>,
@@ -55,6 +59,15 @@ impl Worker {
     /// The id under which the description of the queue lists this worker.
     pub fn member_id(&self) -> &str {
         &self.member
+    }
+
+    /// Returns a handle with which any task can read the worker's figures.
+    pub fn metrics(&self) -> WorkerMetrics {
+        self.metrics.clone()
+    }
+
+    pub(crate) const fn client(&self) -> &Client {
+        &self.client
     }
 
     /// Stops in order: returns the jobs that have not begun to the queue, waits until each other

@@ -5,9 +5,10 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use thalweg_protocol::TopicId;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use super::locks::LockId;
 use crate::consumer::ConsumedRecord;
@@ -23,7 +24,7 @@ pub struct Job {
     record: ConsumedRecord,
     receipt: LockReceipt,
     lost: CancellationToken,
-    /// `None` after the decision.
+    /// `None` after the decision, and for a detached job.
     decisions: Option<UnboundedSender<PendingDecision>>,
     has_begun: bool,
 }
@@ -56,6 +57,22 @@ impl Job {
         Self { id, record, receipt, lost, decisions: Some(decisions), has_begun: false }
     }
 
+    /// A job that belongs to no queue, for the unit test of a handler. It never loses its lock, and
+    /// each decision about it is confirmed at once.
+    pub fn detached(record: ConsumedRecord, attempt: u16) -> Self {
+        let receipt = LockReceipt {
+            topic: record.topic.clone(),
+            topic_id: TopicId::from_bytes([0; 16]),
+            partition: record.partition,
+            offset: record.offset,
+            attempt,
+            leader_epoch: record.leader_epoch,
+            generation: None,
+        };
+        let lost = CancellationToken::new();
+        Self { id: LockId::default(), record, receipt, lost, decisions: None, has_begun: true }
+    }
+
     pub(super) fn begun(mut self) -> Self {
         self.has_begun = true;
         self
@@ -75,6 +92,11 @@ impl Job {
     /// another worker may get the record.
     pub async fn lost(&self) {
         self.lost.cancelled().await;
+    }
+
+    /// Like [`Self::lost`], without borrowing the job.
+    pub(crate) fn lost_signal(&self) -> WaitForCancellationFutureOwned {
+        self.lost.clone().cancelled_owned()
     }
 
     /// Whether [`Self::lost`] has completed.
@@ -121,6 +143,8 @@ impl Job {
         if let Some(decisions) = self.decisions.take() {
             // If the driver has ended, the confirmation reports that.
             drop(decisions.send(PendingDecision { id: self.id, acknowledgement, result }));
+        } else {
+            drop(result.send(Ok(())));
         }
         Confirmation(confirmation)
     }

@@ -96,8 +96,9 @@ impl Locks {
         (id, lost)
     }
 
-    pub(super) fn remove(&mut self, id: LockId) {
-        self.by_id.remove(&id);
+    /// Returns whether the lock was lost.
+    pub(super) fn remove(&mut self, id: LockId) -> bool {
+        self.by_id.remove(&id).is_some_and(|lock| lock.lost.is_cancelled())
     }
 
     /// Marks the locks that have run out as lost, and returns the renewals that are due.

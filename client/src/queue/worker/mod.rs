@@ -13,7 +13,9 @@ mod handle;
 mod job;
 mod links;
 mod locks;
+mod metrics;
 
 pub use builder::WorkerBuilder;
 pub use handle::Worker;
 pub use job::{Confirmation, Job};
+pub use metrics::{WorkerMetrics, WorkerStats};
