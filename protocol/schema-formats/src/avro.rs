@@ -18,6 +18,7 @@ mod layout;
 mod logical;
 mod printer;
 mod reader;
+mod resolution;
 mod strict;
 mod writer;
 
@@ -50,6 +51,11 @@ impl AvroSchema {
             0 => Ok(()),
             rest => Err(format!("{rest} bytes follow the end of the Avro value")),
         }
+    }
+
+    /// The payload that this schema has for a payload of `writer`.
+    pub(crate) fn resolve(&self, writer: &Self, payload: &[u8]) -> Result<Vec<u8>, String> {
+        resolution::resolve(&self.0, &writer.0, payload)
     }
 
     /// Checks the rules that reading ignores, and returns the same text for all spellings.

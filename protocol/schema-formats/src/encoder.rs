@@ -19,6 +19,7 @@ use crate::origin::KeptAnnotations;
 use crate::output::{Annotations, Form, JsonWriter};
 use crate::protobuf::{ProtobufEncoder, ProtobufSchema};
 use crate::read_back::{self, check_times};
+use crate::schema::Schema;
 use crate::source::{SchemaFormat, SchemaWithReferences};
 use crate::times::moved_time;
 use crate::value::Json;
@@ -122,6 +123,42 @@ impl Encoder {
         self.format
             .decode_into(payload, JsonWriter::for_payload(payload, form))
             .map(|(text, _)| text)
+    }
+
+    /// A payload of the schema `writer`, as a reader with this schema sees it, in
+    /// [`Form::Serde`]. Fails instead of showing a field raw.
+    pub fn read(&self, writer: &Schema, payload: &[u8]) -> Result<String, String> {
+        let payload = match (&self.format, writer) {
+            (Format::Json { .. }, Schema::Json { .. }) => return json::one_line(payload),
+            (Format::Avro(own), Schema::Avro(writer)) => own.0.resolve(writer, payload)?,
+            (Format::Protobuf(own), Schema::Protobuf(writer)) => {
+                own.payload_of(own.message_in(writer, payload)?)
+            }
+            _ => return Err(other_format(writer)),
+        };
+        let output = JsonWriter::for_payload(&payload, Form::Serde);
+        let (text, annotations) = self.format.decode_into(&payload, output)?;
+        match annotations.raw_fields.first() {
+            Some(path) => Err(format!("at {}: the value does not fit its type", short(path))),
+            None => Ok(text),
+        }
+    }
+
+    /// The bytes of the Protobuf message in a payload of the schema `writer`. The message must have
+    /// the chosen type.
+    pub fn message_in<'p>(&self, writer: &Schema, payload: &'p [u8]) -> Result<&'p [u8], String> {
+        match (&self.format, writer) {
+            (Format::Protobuf(own), Schema::Protobuf(writer)) => own.message_in(writer, payload),
+            _ => Err(other_format(writer)),
+        }
+    }
+
+    /// The bytes of a Protobuf message of the chosen type, in Confluent's framing.
+    pub fn frame_message(&self, id: SchemaId, message: &[u8]) -> Result<Vec<u8>, String> {
+        let Format::Protobuf(own) = &self.format else {
+            return Err("only a Protobuf schema has messages".to_owned());
+        };
+        Ok(framing::join(id, &own.payload_of(message)))
     }
 
     /// The ways in which readers of `framed` get other values than `json`, from which it was
@@ -349,6 +386,10 @@ impl Format {
             }
         }
     }
+}
+
+fn other_format(writer: &Schema) -> String {
+    format!("it was written in another format, {}", writer.format())
 }
 
 impl fmt::Debug for Encoder {

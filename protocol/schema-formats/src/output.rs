@@ -52,6 +52,10 @@ pub enum Form {
     Readable,
     /// For searches: see [`Quantity::of_field`](crate::Quantity::of_field).
     Comparable,
+    /// For Rust's types: the plain form, except that bytes are arrays of numbers, Avro's decimals
+    /// are strings, a union with several types wraps its value as in `{"TYPE":VALUE}`, and unknown
+    /// Protobuf fields are left out. An encoder takes this form, too.
+    Serde,
 }
 
 /// Facts about a decoded key or value. Paths look like `.items[0].price`, and `.` is the whole.
@@ -118,6 +122,10 @@ impl JsonWriter {
         Self { hides_times: true, ..self }
     }
 
+    pub(crate) fn is_for_serde(&self) -> bool {
+        self.form == Form::Serde
+    }
+
     pub(crate) fn finish(self) -> (String, Annotations) {
         (self.text, Annotations { times: self.times.types, ..self.annotations })
     }
@@ -162,6 +170,9 @@ impl JsonWriter {
     }
 
     pub(crate) fn bytes(&mut self, bytes: &[u8]) -> Result<(), String> {
+        if self.is_for_serde() {
+            return self.literal(format_args!("{bytes:?}"));
+        }
         self.string(&STANDARD.encode(bytes))
     }
 

@@ -12,6 +12,7 @@ mod printed;
 mod properties;
 mod protobuf;
 mod quantities;
+mod reading;
 
 use std::thread;
 

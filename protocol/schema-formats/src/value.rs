@@ -88,6 +88,13 @@ impl Json {
         bytes.ok_or_else(|| self.is_not("a string in Base64"))
     }
 
+    /// Bytes in Base64, or as an array of numbers.
+    pub(crate) fn bytes(&self) -> Result<Vec<u8>, DocumentError> {
+        let Self::Array(items) = self else { return self.base64() };
+        let bytes: Option<_> = items.iter().map(Self::integer::<u8>).collect();
+        bytes.ok_or_else(|| self.is_not("a string in Base64, or numbers from 0 to 255"))
+    }
+
     /// The steps for reading this value, without its items or members.
     pub(crate) fn own_steps(&self) -> usize {
         match self {

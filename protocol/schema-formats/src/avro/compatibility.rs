@@ -148,7 +148,8 @@ impl<'a> Comparison<'a> {
     }
 
     fn symbols(&mut self, reader: &Enum, writer: &Enum) {
-        if reader.has_default || !self.walk.spend(reader.symbols.len() + writer.symbols.len()) {
+        if reader.default.is_some() || !self.walk.spend(reader.symbols.len() + writer.symbols.len())
+        {
             return;
         }
         let known: HashSet<_> = reader.symbols.iter().collect();
@@ -200,13 +201,13 @@ impl<'a> Comparison<'a> {
 }
 
 /// Namespaces do not count, except in aliases.
-fn is_same_name(reader: &Name, writer: &Name) -> bool {
+pub(super) fn is_same_name(reader: &Name, writer: &Name) -> bool {
     let (namespace, name) = split_name(&reader.full);
     let is_writer = |alias: &String| qualify(alias, namespace).is_ok_and(|it| it == writer.full);
     name == split_name(&writer.full).1 || reader.aliases.iter().any(is_writer)
 }
 
-fn mismatch(reader: &Type, writer: &Type) -> String {
+pub(super) fn mismatch(reader: &Type, writer: &Type) -> String {
     let describe = |kind: &Type| match kind {
         Type::Record(_) => format!("the record {}", short(kind.name())),
         Type::Enum(_) => format!("the enum {}", short(kind.name())),

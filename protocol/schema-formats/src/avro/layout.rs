@@ -92,8 +92,8 @@ pub(super) struct Fixed {
 pub(super) struct Enum {
     pub(super) name: Name,
     pub(super) symbols: Vec<String>,
-    /// Whether a symbol stands in for the symbols that only a writer has.
-    pub(super) has_default: bool,
+    /// The position of the symbol that stands in for the symbols that only a writer has.
+    pub(super) default: Option<usize>,
 }
 
 pub(super) struct AvroRecord {
@@ -309,8 +309,8 @@ impl Parser {
             "enum" => {
                 let symbols = serde_json::from_value::<Vec<String>>(schema["symbols"].clone());
                 let symbols = symbols.map_err(|_| lacks("symbols"))?;
-                let has_default = symbols.iter().any(|symbol| schema["default"] == **symbol);
-                Type::Enum(Arc::new(Enum { name, symbols, has_default }))
+                let default = symbols.iter().position(|symbol| schema["default"] == **symbol);
+                Type::Enum(Arc::new(Enum { name, symbols, default }))
             }
             "fixed" => {
                 let size = schema["size"].as_u64().and_then(|size| size.try_into().ok());

@@ -90,6 +90,9 @@ impl Logical {
             if self.is_decimal() && output.begin_quantity() == Form::Comparable {
                 return output.literal(Quantity::new(QuantityKind::Decimal, json).json());
             }
+            if self.is_decimal() && output.is_for_serde() {
+                return output.string(&json);
+            }
             return output.literal(json);
         }
         if !matches!(self, Self::None) {
@@ -143,6 +146,7 @@ impl Logical {
             }
             (Self::Duration, None | Some(12)) => duration(value)
                 .ok_or_else(|| value.is_not("an object with months, days and milliseconds")),
+            (Self::None, _) => value.bytes(),
             _ => value.base64(),
         }
     }

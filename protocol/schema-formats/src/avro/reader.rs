@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::binary::AvroInput;
-use super::layout::{AvroLayout, AvroRecord, Type, TypeId};
+use super::layout::{AvroLayout, AvroRecord, Type, TypeId, split_name};
 use crate::json::quoted;
 use crate::output::{Form, JsonWriter};
 use crate::quantity::Quantity;
@@ -53,7 +53,7 @@ impl AvroReader<'_> {
             Form::Readable if !time.is_beside_string => {
                 time.unit.print(number.into()).map(|text| quoted(&text))
             }
-            Form::Plain | Form::Readable => None,
+            Form::Plain | Form::Readable | Form::Serde => None,
             Form::Comparable => Some(Quantity::time(time.unit, number.into()).json()),
         };
         match json {
@@ -75,6 +75,14 @@ impl AvroReader<'_> {
         let has_value = |id: &TypeId| !matches!(layout[*id], Type::Null);
         if has_value(&branch) && branches.iter().copied().filter(has_value).nth(1).is_some() {
             let kind = &layout[branch];
+            if self.output.is_for_serde() {
+                let short = split_name(kind.name()).1;
+                let is_unique = layout.find_branch(branches, short).is_some();
+                self.output.open('{')?;
+                self.output.member(if is_unique { short } else { kind.name() })?;
+                self.value(branch)?;
+                return self.output.close('}');
+            }
             self.output.name_branch(kind.name(), matches!(kind, Type::Record(_)));
         }
         self.value(branch)

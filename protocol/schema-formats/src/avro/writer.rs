@@ -6,8 +6,8 @@
 //! A *printed* value was decoded from a record, and comes with the names of its branches. It keeps
 //! them, and is refused if an unnamed branch is ambiguous.
 //!
-//! A string may also stand for a date, a time or a decimal. Such a *conversion* comes last in a
-//! union, so that a branch with a string keeps the text.
+//! A string may also stand for a date, a time or a decimal, and an array for bytes. Such a
+//! *conversion* comes last in a union, so that a branch with a string keeps the text.
 
 use std::collections::{BTreeMap, HashSet};
 use std::mem;
@@ -225,6 +225,10 @@ impl<'a> AvroWriter<'a> {
     fn converted_scalar(&mut self, id: TypeId, value: &Json) -> Result<(), DocumentError> {
         let layout = self.layout;
         let kind = &layout[id];
+        let is_binary = matches!(kind, Type::Bytes(_) | Type::Fixed(_));
+        if is_binary && matches!(value, Json::Array(_)) {
+            self.check_conversion(Conversions::All, value)?;
+        }
         let Some(text) = value.as_str().filter(|_| !self.is_in_default) else {
             return self.scalar(kind, value);
         };

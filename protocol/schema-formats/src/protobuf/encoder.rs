@@ -4,6 +4,7 @@ use super::prefix::{self, ChosenType};
 use super::writer::ProtobufWriter;
 use super::{ProtobufSchema, columns, example};
 use crate::cells::{CellTypes, TimeReader};
+use crate::error::short;
 use crate::example::Nesting;
 use crate::value::Json;
 
@@ -35,6 +36,25 @@ impl ProtobufEncoder {
         let ChosenType { message, prefix: mut payload } = self.choose(type_name)?;
         ProtobufWriter { catalog, time_reader }.message(&catalog[message], value, &mut payload)?;
         Ok(payload)
+    }
+
+    /// Puts the indexes of the chosen type before the bytes of a message.
+    pub(crate) fn payload_of(&self, message: &[u8]) -> Vec<u8> {
+        [&self.default_type.prefix, message].concat()
+    }
+
+    /// The bytes of the message in a payload of `writer`, which must have the chosen type.
+    pub(crate) fn message_in<'p>(
+        &self,
+        writer: &ProtobufSchema,
+        payload: &'p [u8],
+    ) -> Result<&'p [u8], String> {
+        let wanted = &self.schema.0[self.default_type.message].name;
+        let (written, message) = prefix::split(&writer.0, payload)?;
+        if written.name != *wanted {
+            return Err(format!("its type is {}, not {}", short(&written.name), short(wanted)));
+        }
+        Ok(message)
     }
 
     pub(crate) fn example(&self) -> Option<String> {

@@ -68,7 +68,7 @@ impl ProtobufReader<'_> {
     fn quantity(&mut self, message: &CatalogMessage, fields: &FieldValues<'_>) -> Option<String> {
         let kind = QuantityType::of(&message.name)?;
         match self.output.begin_quantity() {
-            output::Form::Plain => None,
+            output::Form::Plain | output::Form::Serde => None,
             output::Form::Readable => kind.read(message, fields)?.readable,
             output::Form::Comparable => Some(kind.read(message, fields)?.quantity.json()),
         }
@@ -89,7 +89,7 @@ impl ProtobufReader<'_> {
             if let Some(field) = message.fields.get(number) {
                 self.output.member(&field.name)?;
                 self.field(field, values)?;
-            } else {
+            } else if !self.output.is_for_serde() {
                 self.output.member(&number.to_string())?;
                 self.raw(values)?;
             }

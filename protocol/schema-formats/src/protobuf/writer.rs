@@ -235,7 +235,7 @@ impl ProtobufWriter<'_> {
     ) -> Result<WireValue<'b>, DocumentError> {
         match kind {
             FieldKind::Message(id) => self.message(&self.catalog[id], value, buffer)?,
-            FieldKind::Scalar(Type::Bytes) => *buffer = value.base64()?,
+            FieldKind::Scalar(Type::Bytes) => *buffer = value.bytes()?,
             FieldKind::Scalar(kind) => return scalar(kind, value),
             FieldKind::Enum(id) => return symbol(&self.catalog[id], value),
             FieldKind::Unknown => {
