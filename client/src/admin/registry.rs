@@ -2,6 +2,8 @@
 
 use bytes::Bytes;
 use thalweg_protocol::native::CallRegistryRequest;
+#[cfg(feature = "schemas")]
+use thalweg_registry_client::{BoxFuture, ClusterClient, RegistryError};
 
 use super::Admin;
 use crate::error::AdminError;
@@ -74,6 +76,22 @@ impl Admin {
             CallRegistryRequest { method: method.to_owned(), path: path.to_owned(), body };
         let response = self.router.ask_registry(&request).await?;
         Ok(RegistryResponse { status: response.status, body: response.body })
+    }
+}
+
+#[cfg(feature = "schemas")]
+impl ClusterClient for Admin {
+    fn exchange<'a>(
+        &'a self,
+        method: &'a str,
+        path: &'a str,
+        body: Bytes,
+    ) -> BoxFuture<'a, Result<(u16, Bytes), RegistryError>> {
+        Box::pin(async move {
+            let response = self.call_registry(method, path, body).await;
+            let response = response.map_err(|error| RegistryError::Cluster(error.into()))?;
+            Ok((response.status, response.body))
+        })
     }
 }
 

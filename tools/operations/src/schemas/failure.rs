@@ -1,6 +1,6 @@
 //! The errors of a registry as failures.
 
-use thalweg_client::ErrorCode;
+use thalweg_client::{AdminError, ErrorCode};
 use thalweg_registry_client::RegistryError;
 
 use crate::{Failure, FailureKind};
@@ -10,7 +10,12 @@ const UNKNOWN_SUBJECT: u32 = 40401;
 impl From<RegistryError> for Failure {
     fn from(error: RegistryError) -> Self {
         let (status, code, message) = match error {
-            RegistryError::Cluster(error) => return (*error).into(),
+            RegistryError::Cluster(error) => {
+                return match error.downcast::<AdminError>() {
+                    Ok(error) => (*error).into(),
+                    Err(other) => Self::failed(other.to_string()),
+                };
+            }
             RegistryError::Refused { status, code, message } => (status, code, message),
             RegistryError::Unreachable(text) => {
                 return Self::quoting(FailureKind::Unavailable, &text);

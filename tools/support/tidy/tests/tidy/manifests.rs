@@ -12,8 +12,9 @@ const ORDER: &[(&str, &str)] = &[
     ("protocol/tls", "protocol"),
     ("protocol/download", "tls"),
     ("protocol/schema-formats", ""),
+    ("protocol/registry-client", "protocol tls download schema-formats"),
     ("protocol/verdicts", ""),
-    ("client", "protocol sasl tls"),
+    ("client", "protocol sasl tls schema-formats registry-client"),
     ("broker/safeguards", ""),
     ("broker/units", "protocol"),
     ("broker/storage", "protocol safeguards units"),
@@ -52,7 +53,6 @@ const ORDER: &[(&str, &str)] = &[
         "tools/testing",
         "sasl tls client units storage config runtime cluster broker launcher harness",
     ),
-    ("tools/registry-client", "protocol tls download schema-formats client"),
     (
         "tools/operations",
         "protocol sasl tls verdicts client units config problems progress registry-client",

@@ -16,7 +16,6 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use thalweg_client::Admin;
 use thalweg_protocol::batch::HeadersRef;
 use thalweg_schema_formats::{
     Annotations, Form, KEY_SCHEMA_HEADER, Schema, SchemaFormat, SchemaId, SchemaKey,
@@ -27,7 +26,7 @@ use tokio::time::{Instant, timeout};
 use crate::cache::{Cache, KeyKind, Named};
 use crate::document::RecordPart;
 use crate::error::{DecodeError, RegistryError};
-use crate::registry::{BoxFuture, Registry};
+use crate::registry::{BoxFuture, ClusterClient, Registry};
 use crate::remote::{OptionsError, RegistryOptions};
 
 /// The longest wait for a schema with all its references.
@@ -124,8 +123,8 @@ impl Decoder {
     ///
     /// Nobody has said that the records use this registry. So bytes whose schema it lacks are no
     /// error, but count as bytes without a schema.
-    pub fn of_cluster(admin: Admin) -> Self {
-        Self::of(Registry::of_cluster(admin))
+    pub fn of_cluster(client: impl ClusterClient) -> Self {
+        Self::of(Registry::of_cluster(client))
     }
 
     fn of(registry: Registry) -> Self {
@@ -210,6 +209,12 @@ impl Decoder {
             };
         }
         decoded
+    }
+
+    /// The schema that a value names, for a caller that decodes the value itself.
+    pub async fn value_schema(&self, schema: SchemaKey) -> Result<Arc<Schema>, DecodeError> {
+        let shared = self.shared.as_ref().ok_or(DecodeError::NotRegistered { schema })?;
+        shared.schema(&self.named(RecordPart::Value, schema)).await
     }
 
     /// The [fields](Schema::declared_fields) that the schema of a decoded value declares.

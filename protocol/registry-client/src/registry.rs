@@ -12,7 +12,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use thalweg_client::Admin;
 use thalweg_schema_formats::{
     IMPORTS_MAX, Import, SOURCE_BYTES_MAX, SchemaId, SchemaKey, SchemaWithReferences, cause,
 };
@@ -22,15 +21,27 @@ use crate::document::{Document, RecordPart, Version, VersionName, escaped, split
 use crate::error::RegistryError;
 use crate::remote::{OptionsError, RegistryOptions, Remote};
 
-pub(crate) type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The longest wait of work that may turn out not to need the registry.
 const PROBE_MAX: Duration = Duration::from_secs(2);
 
+/// A client that reaches the cluster's registry. `thalweg-client` implements this trait for its
+/// `Admin`.
+pub trait ClusterClient: Send + Sync + 'static {
+    /// Returns the HTTP status and the body of the response.
+    fn exchange<'a>(
+        &'a self,
+        method: &'a str,
+        path: &'a str,
+        body: Bytes,
+    ) -> BoxFuture<'a, Result<(u16, Bytes), RegistryError>>;
+}
+
 pub struct Registry(Backend);
 
 enum Backend {
-    Cluster(Admin),
+    Cluster(Box<dyn ClusterClient>),
     Remote(Remote),
 }
 
@@ -55,8 +66,8 @@ struct DocumentOfSubject {
 
 impl Registry {
     /// The cluster's registry, with the rights of this client.
-    pub const fn of_cluster(admin: Admin) -> Self {
-        Self(Backend::Cluster(admin))
+    pub fn of_cluster(client: impl ClusterClient) -> Self {
+        Self(Backend::Cluster(Box::new(client)))
     }
 
     /// Reads the files of the options, and blocks meanwhile. Does not contact the registry.
@@ -130,7 +141,7 @@ impl Registry {
         body: Bytes,
     ) -> BoxFuture<'a, Result<Bytes, RegistryError>> {
         match &self.0 {
-            Backend::Cluster(admin) => Box::pin(call(admin, method, path, body)),
+            Backend::Cluster(client) => Box::pin(call(&**client, method, path, body)),
             Backend::Remote(remote) => {
                 assert_eq!(method, "GET", "another registry is only read");
                 Box::pin(remote.get(path))
@@ -330,18 +341,16 @@ fn path_of(schema: SchemaKey) -> String {
 }
 
 async fn call(
-    admin: &Admin,
+    client: &dyn ClusterClient,
     method: &str,
     path: &str,
     body: Bytes,
 ) -> Result<Bytes, RegistryError> {
-    let response = admin.call_registry(method, path, body).await;
-    let response = response.map_err(|error| RegistryError::Cluster(Box::new(error)))?;
-    if response.is_success() {
-        return Ok(response.body);
+    let (status, body) = client.exchange(method, path, body).await?;
+    if matches!(status, 200..300) {
+        return Ok(body);
     }
-    let status = response.status;
-    Err(match serde_json::from_slice(&response.body) {
+    Err(match serde_json::from_slice(&body) {
         Ok(ErrorBody { error_code, message }) => {
             RegistryError::Refused { status, code: Some(error_code), message }
         }

@@ -1,6 +1,7 @@
 //! The reasons why a call to a registry fails, and why a key or value cannot be shown as JSON.
 
-use thalweg_client::AdminError;
+use std::error::Error;
+
 use thalweg_schema_formats::SchemaKey;
 
 /// The code with which a cluster without a registry of its own refuses every call.
@@ -11,8 +12,9 @@ pub enum RegistryError {
     /// Only the cluster's registry has a `code`.
     #[error("{message}")]
     Refused { status: u16, code: Option<u32>, message: String },
+    /// The error of the [`ClusterClient`](crate::ClusterClient).
     #[error(transparent)]
-    Cluster(Box<AdminError>),
+    Cluster(Box<dyn Error + Send + Sync>),
     #[error("{0}")]
     Unreachable(String),
     /// The response is not the expected JSON.

@@ -18,7 +18,7 @@ mod remote;
 pub use decoder::{Decoded, DecodedParts, DecodedRecord, Decoder};
 pub use document::{Document, Reference, Version, VersionName, escaped, split_context};
 pub use error::{DecodeError, RegistryError};
-pub use registry::Registry;
+pub use registry::{BoxFuture, ClusterClient, Registry};
 pub use remote::{OptionsError, RegistryOptions};
 pub use thalweg_schema_formats::{
     Annotations, Branch, DecimalMark, Encoder, Form, IMPORTS_MAX, KEY_SCHEMA_HEADER,
