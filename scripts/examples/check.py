@@ -67,7 +67,8 @@ class Project:
 
 def project_files(language: str) -> dict[str, str]:
     if language == "rust":
-        return {"shop.rs": (ROOT / "client/examples/shop.rs").read_text(encoding="utf-8")}
+        folder = ROOT / "client/examples"
+        return {it: (folder / it).read_text("utf-8") for it in ("typed_service.rs", "shop.rs")}
     project = ROOT / "examples" / language
     names = run("git", "ls-files", "--cached", "--others", "--exclude-standard", cwd=project)
     return {

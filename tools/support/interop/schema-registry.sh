@@ -4,7 +4,7 @@
 #   tools/support/interop/schema-registry.sh [STEP...]
 #   THALWEG=PATH tools/support/interop/schema-registry.sh    this binary
 #
-#   clients     Four clients and `thalweg` read each other's records in three formats, also in a restored backup.
+#   clients     Five clients and `thalweg` read each other's records in three formats, also in a restored backup.
 #   validation  Three clients publish to a validated topic through KILLS=6 kills of leaders. Producers of Java and librdkafka
 #               continue after a refusal.
 #   apicurio    Records whose schemas are in Apicurio Registry are shown and found, before and after `thalweg schema import`.
@@ -93,6 +93,7 @@ run_clients() {
 prepare_clients() {
     install_python
     install_node
+    cp target/debug/examples/typed_formats "$installed/" || fail "our Rust client is not built; \`make schema-registry\` builds it"
     nice go -C "$sources/go" build -o "$installed/go/" . || fail "Go cannot build its client"
     cp -r "$sources/schemas" "$work/"
     "$python" -m grpc_tools.protoc "-I$work/schemas" "--python_out=$work/schemas" --include_imports \

@@ -23,10 +23,14 @@ PROGRAMS = {
     "confluent-js": ["node", f"{INSTALLED}/node/main.mjs", "confluent"],
     "kafkajs": ["node", f"{INSTALLED}/node/main.mjs", "kafkajs"],
     "franz-go": [f"{INSTALLED}/go/schema-registry"],
+    "thalweg-client": [f"{INSTALLED}/typed_formats"],
 }
 # The clients of each topic, by the end of its name. Thalweg writes no guids.
 WRITERS = {"": [*PROGRAMS, "thalweg"], "-guids": ["python", "confluent-js"]}
-READERS = {"": [*PROGRAMS, "thalweg"], "-guids": ["python", "confluent-js", "thalweg"]}
+READERS = {
+    "": [*PROGRAMS, "thalweg"],
+    "-guids": ["python", "confluent-js", "thalweg-client", "thalweg"],
+}
 
 
 def run(command: list[str], records: list[Any] | None = None) -> list[Any]:

@@ -11,6 +11,7 @@ mod neighbours;
 mod readable;
 mod records;
 mod terminal;
+mod typed;
 mod validation;
 
 use std::path::PathBuf;

@@ -33,7 +33,7 @@ const LAYERS: &[(&str, Layers)] = &[
     (
         "client/src/",
         &[
-            "attendance auth latency record system",
+            "attendance auth counter latency record system",
             "clock error",
             "connection_events metadata retry",
             "tls",
@@ -45,6 +45,9 @@ const LAYERS: &[(&str, Layers)] = &[
             "consumer producer",
             "admin search transaction",
             "queue",
+            "process",
+            "process",
+            "typed",
         ],
     ),
 ];
