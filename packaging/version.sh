@@ -25,6 +25,6 @@ edit() {
 
 edit Cargo.toml "s/^((thalweg-[a-z-]+ = \{ )?version = )\"[^\"]*\"/\1\"$1\"/"
 edit deploy/helm/thalweg/Chart.yaml "s/^version: .*/version: $1/; s/^appVersion: .*/appVersion: \"$1\"/"
-for manifest in Cargo.toml tools/support/fuzz/Cargo.toml; do
+for manifest in Cargo.toml benches/rust-client/Cargo.toml tools/support/fuzz/Cargo.toml; do
     "${CARGO:-cargo}" update --quiet --workspace --manifest-path "$manifest"
 done

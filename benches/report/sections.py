@@ -83,6 +83,7 @@ SECTIONS = [
     Section("migration", "migration.sh", 3, trial="MIB=200 LENGTH=1"),
     Section("search", "search.sh", 2, trial="SIZE=128MiB"),
     Section("http", "http.sh", 1, trial="MB=1 PARTITIONS=20"),
+    Section("rust-client", "rust-client.sh", 1, trial="RECORDS=20000"),
     Section(
         "moves",
         "moves.sh",
