@@ -22,13 +22,16 @@ fn mutated_payloads_are_read_and_written_again_or_refused() {
         let reader = Encoder::new(&source, None).unwrap();
         let writer = Schema::new(&source).unwrap();
         let original = encode(&source, None, json).unwrap();
+        let text = reader.read(&writer, &original).unwrap();
+        assert_eq!(encode(&source, None, &text).as_ref(), Ok(&original), "{text}");
         let mut rng = Rng::with_seed(1);
         let mut read_count = 0;
         for _ in 0..300 {
             let mut payload = original.clone();
             mutate(&mut rng, &mut payload, std::slice::from_ref(&original));
             let Ok(text) = reader.read(&writer, &payload) else { continue };
-            let again = encode(&source, None, &text).unwrap_or_else(|it| panic!("{text}: {it}"));
+            // Only writing checks limits such as the precision of a decimal.
+            let Ok(again) = encode(&source, None, &text) else { continue };
             assert_eq!(reader.read(&writer, &again), Ok(text));
             read_count += 1;
         }
