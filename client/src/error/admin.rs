@@ -61,6 +61,9 @@ impl AdminError {
 
     /// The error of an operation that ends with the failed call `last`.
     pub(crate) fn after(operation: &str, attempts: u32, waited: Duration, last: CallError) -> Self {
+        if let CallError::Config(error) = last {
+            return Self::Config(error);
+        }
         let operation = operation.to_owned();
         if let Some(ApiError { code, message }) = last.final_refusal() {
             return Self::Refused { operation, code, message, detail: last.detail() };

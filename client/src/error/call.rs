@@ -3,7 +3,7 @@
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{BrokerId, ErrorCode, Retry};
 
-use super::{RefusalDetail, SecurityProblem};
+use super::{ConfigError, RefusalDetail, SecurityProblem};
 use crate::attendance::VoterAttendance;
 
 /// The reason why a single request to a broker failed.
@@ -115,6 +115,9 @@ pub enum CallError {
         /// The decoding error.
         reason: String,
     },
+    /// This program lacks the feature that it needs to read the response.
+    #[error(transparent)]
+    Config(ConfigError),
     /// The request exceeds the broker's size limit.
     #[error("request {api} has {bytes} bytes, more than the {bytes_max} that {address} accepts")]
     TooLarge {
@@ -211,6 +214,7 @@ impl CallError {
             Self::Security { .. }
             | Self::BrokerTooOld { .. }
             | Self::Unsupported { .. }
+            | Self::Config(_)
             | Self::TooLarge { .. }
             | Self::Closed => Retry::Never,
         }

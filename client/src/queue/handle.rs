@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all, select_all};
+use thalweg_protocol::batch::BatchError;
 use thalweg_protocol::native::{
     self, ApiError, AssignedTopic, GroupPartitions, QueueHeartbeatRequest, ReceiveRequest,
     ReceiveResponse,
@@ -22,7 +23,7 @@ use super::held::Held;
 use crate::admin::Admin;
 use crate::client::Client;
 use crate::clock::{Instant, now};
-use crate::error::{AdminError, CallError};
+use crate::error::{AdminError, CallError, ConfigError};
 use crate::pool::Lane;
 use crate::router::{BrokerCall, BrokerRole, LedPartition, Router};
 
@@ -487,6 +488,12 @@ impl Round {
             } else if let Some(topic) = led.names.get(&partition.topic) {
                 match deliveries(topic, partition, lock) {
                     Ok(deliveries) => received.extend(deliveries),
+                    // Going on would use up the attempts of the jobs.
+                    Err(BatchError::Compressed { codec, .. })
+                        if let Err(error) = ConfigError::check_codec(codec) =>
+                    {
+                        self.fail(CallError::Config(error));
+                    }
                     Err(error) => self.damage.push(CallError::Undecodable {
                         address: address(),
                         api,
