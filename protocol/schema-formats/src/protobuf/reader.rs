@@ -114,6 +114,11 @@ impl ProtobufReader<'_> {
                 self.output.member("value")?;
                 self.message(message, &fields)?;
             }
+            // The program may know the type that its schema lacks.
+            None if self.output.is_for_serde() => {
+                self.output.member("value")?;
+                self.output.bytes(bytes)?;
+            }
             None => {
                 self.output.member("value")?;
                 self.raw(&value)?;

@@ -128,7 +128,7 @@ impl ProtobufWriter<'_> {
             (Some(message), Some(inner)) => {
                 self.message(message, inner, &mut bytes).map_err(|it| it.in_member("value"))?;
             }
-            (None, Some(inner)) => bytes = inner.base64().map_err(|it| it.in_member("value"))?,
+            (None, Some(inner)) => bytes = inner.bytes().map_err(|it| it.in_member("value"))?,
             (Some(_), None) => {
                 return Err(DocumentError::new("expected the members @type and value"));
             }
