@@ -46,7 +46,6 @@ const LAYERS: &[(&str, Layers)] = &[
             "admin search transaction",
             "queue",
             "process",
-            "process",
             "typed",
         ],
     ),
