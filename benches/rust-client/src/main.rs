@@ -11,9 +11,9 @@ use std::collections::VecDeque;
 use std::error::Error;
 use std::time::Instant;
 
+use rdkafka::ClientConfig;
 use rdkafka::consumer::{Consumer as _, StreamConsumer};
 use rdkafka::producer::{FutureProducer, FutureRecord};
-use rdkafka::{ClientConfig, Message as _};
 use rustix::time::{ClockId, clock_gettime};
 use thalweg_client::{Client, Order, Record};
 use tokio::sync::Notify;
