@@ -84,6 +84,7 @@ SECTIONS = [
     Section("search", "search.sh", 2, trial="SIZE=128MiB"),
     Section("http", "http.sh", 1, trial="MB=1 PARTITIONS=20"),
     Section("interfaces", "interfaces.sh", 3, trial="SHRINK=100 IDLE_SECONDS=3"),
+    Section("rust-client", "rust-client.sh", 1, trial="RECORDS=20000"),
     Section(
         "moves",
         "moves.sh",

@@ -41,6 +41,15 @@ pub enum AdminError {
 }
 
 impl AdminError {
+    /// Whether the same operation may succeed later. It may have taken effect nevertheless.
+    pub fn is_temporary(&self) -> bool {
+        match self {
+            Self::Unreachable { last, .. } => last.is_temporary(),
+            Self::Refused { code, .. } => code.is_retriable(),
+            Self::Config(_) => false,
+        }
+    }
+
     /// The fact that the error code does not tell, if there is one.
     pub fn detail(&self) -> Option<RefusalDetail> {
         match self {
@@ -52,6 +61,9 @@ impl AdminError {
 
     /// The error of an operation that ends with the failed call `last`.
     pub(crate) fn after(operation: &str, attempts: u32, waited: Duration, last: CallError) -> Self {
+        if let CallError::Config(error) = last {
+            return Self::Config(error);
+        }
         let operation = operation.to_owned();
         if let Some(ApiError { code, message }) = last.final_refusal() {
             return Self::Refused { operation, code, message, detail: last.detail() };

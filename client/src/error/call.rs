@@ -3,13 +3,13 @@
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{BrokerId, ErrorCode, Retry};
 
-use super::{RefusalDetail, SecurityProblem};
+use super::{ConfigError, RefusalDetail, SecurityProblem};
 use crate::attendance::VoterAttendance;
 
 /// The reason why a single request to a broker failed.
 ///
 /// ```
-/// use thalweg_client::{ApiError, CallError, ErrorCode, Retry};
+/// use thalweg_client::{ApiError, CallError, ErrorCode};
 ///
 /// fn storage_is_full(error: &CallError) -> bool {
 ///     matches!(
@@ -17,10 +17,7 @@ use crate::attendance::VoterAttendance;
 ///         CallError::Refused { error: ApiError { code: ErrorCode::StorageFull, .. }, .. }
 ///     )
 /// }
-/// fn may_succeed_later(error: &CallError) -> bool {
-///     error.retry() != Retry::Never
-/// }
-/// # assert!(may_succeed_later(&CallError::NoLeader) && !storage_is_full(&CallError::NoLeader));
+/// # assert!(CallError::NoLeader.is_temporary() && !storage_is_full(&CallError::NoLeader));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -106,7 +103,7 @@ pub enum CallError {
         /// The remaining pause, in milliseconds.
         rest_ms: u64,
         /// The last error.
-        last: String,
+        last: Box<Self>,
     },
     /// The response is malformed.
     #[error("the response of {address} to {api} cannot be decoded: {reason}")]
@@ -118,6 +115,9 @@ pub enum CallError {
         /// The decoding error.
         reason: String,
     },
+    /// This program lacks the feature that it needs to read the response.
+    #[error(transparent)]
+    Config(ConfigError),
     /// The request exceeds the broker's size limit.
     #[error("request {api} has {bytes} bytes, more than the {bytes_max} that {address} accepts")]
     TooLarge {
@@ -190,6 +190,11 @@ impl CallError {
         Self::Security { address: address.to_owned(), problem, reason }
     }
 
+    /// Whether the same request may succeed later.
+    pub fn is_temporary(&self) -> bool {
+        self.retry() != Retry::Never
+    }
+
     /// Whether and how to retry.
     pub fn retry(&self) -> Retry {
         match self {
@@ -209,6 +214,7 @@ impl CallError {
             Self::Security { .. }
             | Self::BrokerTooOld { .. }
             | Self::Unsupported { .. }
+            | Self::Config(_)
             | Self::TooLarge { .. }
             | Self::Closed => Retry::Never,
         }

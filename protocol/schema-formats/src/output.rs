@@ -56,6 +56,10 @@ pub enum Form {
     Readable,
     /// For searches: see [`Quantity::of_field`](crate::Quantity::of_field).
     Comparable,
+    /// For Rust's types: the plain form, except that bytes are arrays of numbers, Avro's decimals
+    /// are strings, a union with several types wraps its value as in `{"TYPE":VALUE}`, and unknown
+    /// Protobuf fields are left out. An encoder takes this form, too.
+    Serde,
 }
 
 /// Facts about a decoded key or value. Paths look like `.items[0].price`, and `.` is the whole.
@@ -139,6 +143,10 @@ impl JsonWriter {
         Self { hides_times: true, ..self }
     }
 
+    pub(crate) fn is_for_serde(&self) -> bool {
+        self.form == Form::Serde
+    }
+
     pub(crate) fn finish(self) -> (String, Annotations) {
         let text = String::from_utf8(self.text).expect("the writer adds only UTF-8");
         (text, Annotations { times: self.times.types, ..self.annotations })
@@ -162,7 +170,7 @@ impl JsonWriter {
         self.check_size()
     }
 
-    /// Writes a finite number, a boolean or a string.
+    /// Writes a finite number, a boolean, a string, or bytes as an array of numbers.
     pub(crate) fn scalar(&mut self, value: impl Serialize) -> Result<(), String> {
         serde_json::to_writer(&mut self.text, &value).map_err(cause)?;
         self.check_size()
@@ -199,6 +207,9 @@ impl JsonWriter {
     }
 
     pub(crate) fn bytes(&mut self, bytes: &[u8]) -> Result<(), String> {
+        if self.is_for_serde() {
+            return self.scalar(bytes);
+        }
         self.text(STANDARD.encode(bytes).as_bytes())
     }
 

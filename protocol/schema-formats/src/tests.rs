@@ -14,6 +14,7 @@ mod printed;
 mod properties;
 mod protobuf;
 mod quantities;
+mod reading;
 
 use std::thread;
 

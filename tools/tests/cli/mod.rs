@@ -16,6 +16,7 @@ mod remote;
 mod request_counts;
 mod schemas;
 mod screen;
+mod test_broker;
 mod tour;
 mod transactions;
 mod transcripts;

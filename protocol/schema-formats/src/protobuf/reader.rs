@@ -69,7 +69,7 @@ impl ProtobufReader<'_> {
     fn quantity(&mut self, message: &CatalogMessage, fields: &FieldValues<'_>) -> Option<String> {
         let kind = QuantityType::of(&message.name)?;
         match self.output.begin_quantity() {
-            output::Form::Plain => None,
+            output::Form::Plain | output::Form::Serde => None,
             output::Form::Readable => kind.read(message, fields)?.readable,
             output::Form::Comparable => Some(kind.read(message, fields)?.quantity.json()),
         }
@@ -90,7 +90,7 @@ impl ProtobufReader<'_> {
             if let Some(field) = message.fields.get(&number) {
                 self.output.field(&field.quoted_name)?;
                 self.field(field, values)?;
-            } else {
+            } else if !self.output.is_for_serde() {
                 self.output.member(&number.to_string())?;
                 self.raw(values)?;
             }
@@ -114,6 +114,11 @@ impl ProtobufReader<'_> {
             Some((message, fields)) => {
                 self.output.member("value")?;
                 self.message(message, &fields)?;
+            }
+            // The program may know the type that its schema lacks.
+            None if self.output.is_for_serde() => {
+                self.output.member("value")?;
+                self.output.bytes(bytes)?;
             }
             None => {
                 self.output.member("value")?;

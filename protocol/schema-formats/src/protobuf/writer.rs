@@ -129,7 +129,7 @@ impl ProtobufWriter<'_> {
             (Some(message), Some(inner)) => {
                 self.message(message, inner, &mut bytes).map_err(|it| it.in_member("value"))?;
             }
-            (None, Some(inner)) => bytes = inner.base64().map_err(|it| it.in_member("value"))?,
+            (None, Some(inner)) => bytes = inner.bytes().map_err(|it| it.in_member("value"))?,
             (Some(_), None) => {
                 return Err(DocumentError::new("expected the members @type and value"));
             }
@@ -236,7 +236,7 @@ impl ProtobufWriter<'_> {
     ) -> Result<WireValue<'b>, DocumentError> {
         match kind {
             FieldKind::Message(id) => self.message(&self.catalog[id], value, buffer)?,
-            FieldKind::Scalar(Type::Bytes) => *buffer = value.base64()?,
+            FieldKind::Scalar(Type::Bytes) => *buffer = value.bytes()?,
             FieldKind::Scalar(kind) => return scalar(kind, value),
             FieldKind::Enum(id) => return symbol(&self.catalog[id], value),
             FieldKind::Unknown => {

@@ -59,6 +59,8 @@ impl Purpose {
     async fn build(self, client: &Client) -> Result<Producer, Failure> {
         let builder = client
             .producer()
+            // A cancelled request must neither hold memory nor race with its repetition.
+            .discard_on_drop()
             .batch_bytes(self.batch_bytes)
             .memory_bytes_max(MEMORY_BYTES + self.batch_bytes)
             .delivery_timeout(DELIVERY_TIMEOUT)
