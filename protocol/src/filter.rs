@@ -35,7 +35,7 @@ described! {
     #[derive(Clone, Debug, Default, PartialEq, Eq)]
     #[non_exhaustive]
     pub struct RecordFilter {
-        /// The whole key. Only this condition can use the key index.
+        /// The whole key. Only this condition and `keys` can use the key index.
         pub key: Option<Bytes>,
         /// Headers that the record must have.
         pub headers: Vec<HeaderCondition>,
@@ -57,6 +57,9 @@ described! {
         /// The range in which the timestamp must lie.
         #[doc(hidden)]
         pub times: TimeRange,
+        /// Whole keys in rising order, of which the record must have one, unless the list is empty.
+        #[doc(hidden)]
+        pub keys: Vec<Bytes>,
     }
 }
 
@@ -206,11 +209,22 @@ pub enum FilterError {
         /// The path.
         path: String,
     },
+    /// The filter has too many keys.
+    #[error("the search has {count} keys; use at most {}", RecordFilter::KEYS_MAX)]
+    TooManyKeys {
+        /// The number of keys.
+        count: usize,
+    },
+    /// The keys are not in rising order.
+    #[error("the keys of the search are not in rising order")]
+    UnsortedKeys,
 }
 
 impl RecordFilter {
     /// The maximum number of conditions on headers, fields and texts together.
     pub const CONDITIONS_MAX: usize = 16;
+    /// The maximum number of keys.
+    pub const KEYS_MAX: usize = 100_000;
     /// The maximum size of a field's path. It also bounds the depth of the recursion into a value.
     pub const PATH_BYTES_MAX: usize = 256;
     /// The maximum size of a text, of a header's name or value, and of a field's value.
@@ -281,6 +295,12 @@ impl RecordFilter {
         if count > Self::CONDITIONS_MAX {
             return Err(FilterError::TooManyConditions { count });
         }
+        if self.keys.len() > Self::KEYS_MAX {
+            return Err(FilterError::TooManyKeys { count: self.keys.len() });
+        }
+        if !self.keys.is_sorted() {
+            return Err(FilterError::UnsortedKeys);
+        }
         for HeaderCondition { name, value } in &self.headers {
             check_size("a header's name", name.len(), Self::TEXT_BYTES_MAX)?;
             check_size("a header's value", value.len(), Self::TEXT_BYTES_MAX)?;
@@ -323,8 +343,20 @@ impl RecordFilter {
 
     /// Whether the key meets its conditions, regardless of `passes_framed`.
     pub fn matches_key(&self, key: Option<&[u8]>) -> bool {
+        let is_listed = |key: &[u8]| self.keys.binary_search_by(|it| it[..].cmp(key)).is_ok();
         self.key.as_deref().is_none_or(|wanted| key == Some(wanted))
+            && (self.keys.is_empty() || key.is_some_and(is_listed))
             && self.key_part.as_ref().is_none_or(|text| key.is_some_and(|key| contains(key, text)))
+    }
+
+    /// The keys that a search looks up in the key index. It scans the log if there are none.
+    #[doc(hidden)]
+    pub fn indexed_keys(&self) -> &[Bytes] {
+        match &self.key {
+            Some(key) => std::slice::from_ref(key),
+            None if self.passes_framed && self.decodes_key => &[],
+            None => &self.keys,
+        }
     }
 
     /// Whether the value meets its conditions, regardless of `passes_framed`.

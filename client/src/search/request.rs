@@ -81,8 +81,13 @@ impl Query {
         {
             range.raise_log_start(response.start);
         }
-        // A leader of release 0.6.0 ignores the times.
-        response.hits.retain(|hit| self.filter.times.contains(hit.timestamp));
+        // A leader of release 0.6.0 ignores the times and the list of keys.
+        let filter = &self.filter;
+        let tests_keys = !(filter.keys.is_empty() || (filter.passes_framed && filter.decodes_key));
+        response.hits.retain(|hit| {
+            filter.times.contains(hit.timestamp)
+                && (!tests_keys || filter.matches_key(hit.key.as_deref()))
+        });
         if let Some(Refinement(refine)) = &self.refinement {
             response.hits = refine(response.hits).await;
         }

@@ -234,3 +234,20 @@ fn check_names_the_broken_limit() {
     assert!(error(RecordFilter::new().field("a".repeat(257), "")).contains("at most 256"));
     assert!(error(RecordFilter::new().contains("a".repeat(16_385))).contains("16385 bytes"));
 }
+
+#[test]
+fn listed_keys_are_sorted_and_match_as_a_whole() {
+    let with = |keys: [&'static str; 2]| RecordFilter {
+        keys: keys.map(Bytes::from).to_vec(),
+        ..RecordFilter::new()
+    };
+    let filter = with(["a", "c"]);
+    assert_eq!(filter.check(), Ok(()));
+    assert!(filter.matches_key(Some(b"a")) && filter.matches_key(Some(b"c")));
+    assert!(!filter.matches_key(Some(b"ab")) && !filter.matches_key(None));
+    assert_eq!(with(["c", "a"]).check(), Err(FilterError::UnsortedKeys));
+
+    // The index has only the stored bytes of framed keys.
+    assert_eq!(filter.indexed_keys(), ["a", "c"]);
+    assert!(RecordFilter { decodes_key: true, ..filter.pass_framed() }.indexed_keys().is_empty());
+}

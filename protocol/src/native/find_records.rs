@@ -17,8 +17,9 @@ message! {
     /// `end`. The request fails as a whole, with the errors of a fetch from a leader.
     ///
     /// A filter has at most 16 headers, fields, comparisons and texts together. A path has at most
-    /// 256 bytes and no empty name; every other part but the key has at most 16,384 bytes. A filter
-    /// beyond these limits, a negative offset and a `hits_max` of 0 are `InvalidRequest`.
+    /// 256 bytes and no empty name; every other part but a key has at most 16,384 bytes. `keys` has
+    /// at most 100,000 keys, in rising order. A filter beyond these limits, a negative offset and a
+    /// `hits_max` of 0 are `InvalidRequest`.
     ///
     /// An `operator` is 0 for `=`, 1 for `!=`, 2 for `<`, 3 for `<=`, 4 for `>` and 5 for `>=`.
     ///
@@ -29,7 +30,7 @@ message! {
     ///
     /// A leader passes over the parts of a log that have no record within `times`. So the first hit
     /// of a filter with only `times` shows cheaply where that range of time ends. Earlier versions
-    /// return the records of all times, and leave that condition to the client.
+    /// ignore `times` and `keys`, and leave these conditions to the client.
     pub struct FindRecordsRequest {
         /// The topic.
         pub topic: TopicId,
@@ -153,6 +154,7 @@ impl Wire for RecordFilter {
         self.decodes_key.encode(writer);
         if writer.version() >= 2 {
             self.times.encode(writer);
+            self.keys.encode(writer);
         }
     }
 
@@ -172,6 +174,7 @@ impl Wire for RecordFilter {
         filter.decodes_key = Wire::decode(reader, "RecordFilter.decodes_key")?;
         if reader.version() >= 2 {
             filter.times = Wire::decode(reader, "RecordFilter.times")?;
+            filter.keys = Wire::decode(reader, "RecordFilter.keys")?;
         }
         Ok(filter)
     }

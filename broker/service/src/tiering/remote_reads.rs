@@ -260,11 +260,11 @@ pub(crate) async fn pieces_below(
     else {
         return Ok(Vec::new());
     };
-    let key = search.filter.key.as_deref();
+    let keys = search.filter.indexed_keys();
     let isolation = search.isolation;
     let times = search.filter.times;
     let bytes_max = search.read_bytes_max;
-    let remote = RemoteSearch { chain, offsets, key, times, isolation, bytes_max };
+    let remote = RemoteSearch { chain, offsets, keys, times, isolation, bytes_max };
     let pieces = remote.load(require(cache, partition)?.objects()).await;
     pieces.map_err(|error| unavailable(partition, format!("a request to it has failed: {error}")))
 }

@@ -9,9 +9,11 @@
 //! A lookup reads the header, one slot and one bucket. The checksum of a bucket also covers the
 //! header, so that bytes of another run never pass. `docs/formats/disk-format.md` has the fields.
 
+use std::collections::BTreeSet;
 use std::io::{self, Read};
 use std::ops::Range;
 
+use bytes::Bytes;
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{LeaderEpoch, Offset};
 use thalweg_safeguards::defects::{Defect, planted};
@@ -111,6 +113,14 @@ impl KeyRun {
     /// The base offset of an entry's batch.
     pub fn offset_of(&self, entry: KeyEntry) -> Offset {
         self.segment.plus(i64::from(entry.relative))
+    }
+
+    /// The base offsets of the batches that may have one of the `keys`, in rising order. `entries`
+    /// are all entries of the run.
+    pub(crate) fn batches_with(&self, keys: &[Bytes], entries: Vec<KeyEntry>) -> Vec<Offset> {
+        let hashes: BTreeSet<u32> = keys.iter().map(|key| KeyEntry::hash_of(key)).collect();
+        let wanted = entries.into_iter().filter(|entry| hashes.contains(&entry.hash));
+        Vec::from_iter(wanted.map(|entry| self.offset_of(entry)).collect::<BTreeSet<_>>())
     }
 
     pub(crate) fn encode_header(&self) -> Vec<u8> {

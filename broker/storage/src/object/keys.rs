@@ -1,8 +1,9 @@
 //! The key index of an object: one run, as in the `.keys` file of a segment. A lookup reads one
-//! slot and one bucket.
+//! slot and one bucket, or the whole run for several keys.
 
 use std::ops::Range;
 
+use bytes::Bytes;
 use thalweg_protocol::Offset;
 
 use crate::index::{BucketSlot, KeyEntry, KeyRun, RUN_HEADER_BYTES, SLOT_BYTES};
@@ -39,6 +40,12 @@ impl ObjectKeys {
         let hash = KeyEntry::hash_of(key);
         let slot = self.run.decode_slot(self.run.bucket_of(hash), slot)?;
         Ok(KeyBucket { keys: *self, slot, hash })
+    }
+
+    /// The base offsets of the batches that may have one of the `keys`, in rising order. `run` has
+    /// the bytes of [`range`](Self::range).
+    pub fn batches(&self, keys: &[Bytes], run: &[u8]) -> Result<Vec<Offset>, CheckpointDamage> {
+        Ok(self.run.batches_with(keys, self.run.decode_entries(run)?))
     }
 
     /// Checks the bytes of [`range`](Self::range).

@@ -9,6 +9,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
 use thalweg_safeguards::defects::{Defect, planted};
@@ -102,9 +103,9 @@ impl<'a> IndexFile<'a> {
         (run.ends_with(position, &last.header) && last.end() <= visible).then_some(last)
     }
 
-    /// The base offsets of the run's batches that may have `key`, rising; `None` if the run is
-    /// stale or damaged.
-    pub(super) fn candidates(&self, located: &LocatedRun, key: &[u8]) -> Option<Vec<Offset>> {
+    /// The base offsets of the run's batches that may have one of the `keys`, rising; `None` if the
+    /// run is stale or damaged.
+    pub(super) fn candidates(&self, located: &LocatedRun, keys: &[Bytes]) -> Option<Vec<Offset>> {
         let LocatedRun { position, run } = *located;
         let mut is_stale = self.last_batch(&run).is_none();
         if planted(Defect::TrustStaleKeyIndex) {
@@ -113,6 +114,7 @@ impl<'a> IndexFile<'a> {
         if is_stale {
             return None;
         }
+        let [key] = keys else { return Some(run.batches_with(keys, self.entries(located)?)) };
         let hash = KeyEntry::hash_of(key);
         let bucket = run.bucket_of(hash);
         let slot = self.read(position + KeyRun::slot_position(bucket), SLOT_BYTES)?;

@@ -158,7 +158,10 @@ impl Searcher<'_> {
     }
 
     fn search_segment(&mut self, segment: &Segment, lowest: Offset) -> Result<(), ReadError> {
-        let Some(key) = &self.request.filter.key else { return self.scan(lowest) };
+        let keys = self.request.filter.indexed_keys();
+        if keys.is_empty() {
+            return self.scan(lowest);
+        }
         let Ok(Some(index)) = IndexFile::open(segment) else { return self.scan(lowest) };
         self.result.bytes_read += index.take_bytes_read();
         if index.runs_end() < index.length {
@@ -170,7 +173,7 @@ impl Searcher<'_> {
             let Some(floor) = floor.filter(|_| self.result.resume <= located.run.end) else {
                 continue;
             };
-            let candidates = index.candidates(located, key);
+            let candidates = index.candidates(located, keys);
             match candidates {
                 Some(candidates) => self.visit(candidates, floor)?,
                 None => segment.key_progress().distrust(located.position),

@@ -473,16 +473,20 @@ impl Objects {
         times::largest(&self.loader, chain, block_at).await
     }
 
-    /// The base offsets of the object's batches that may have the key, in rising order. `None` if
-    /// the object must be scanned, because its index is absent or damaged.
-    pub async fn batches_with_key(
+    /// The base offsets of the object's batches that may have one of the `wanted` keys, in rising
+    /// order. `None` if the object must be scanned, because its index is absent or damaged.
+    pub async fn batches_with_keys(
         &self,
         trailer: &Trailer,
-        key: &[u8],
+        wanted: &[Bytes],
     ) -> Result<Option<Vec<Offset>>, StoreError> {
         let Some(keys) = trailer.keys else { return Ok(None) };
         let object = trailer.object.name.key(trailer.partition);
         let lookup = async {
+            let [key] = wanted else {
+                let run = self.store().get(&object, ObjectRange::Range(keys.range())).await?;
+                return Ok(keys.batches(wanted, &run.bytes).ok());
+            };
             let slot = self.store().get(&object, ObjectRange::Range(keys.slot_range(key))).await?;
             let Ok(bucket) = keys.bucket(key, &slot.bytes) else { return Ok(None) };
             let entries = match bucket.range() {

@@ -10,6 +10,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::future::try_join_all;
 use thalweg_protocol::{Isolation, Offset, TimeRange};
 use thalweg_storage::object::{Block, BlockEntry, BlockRead, Trailer};
@@ -31,8 +32,8 @@ pub struct RemoteSearch<'a> {
     pub chain: Chain,
     /// Not empty, and within the chain.
     pub offsets: Range<Offset>,
-    /// The key that all matches have.
-    pub key: Option<&'a [u8]>,
+    /// Each match has one of these keys, unless there are none.
+    pub keys: &'a [Bytes],
     /// The range in which the timestamps of all matches lie.
     pub times: TimeRange,
     pub isolation: Isolation,
@@ -77,7 +78,7 @@ impl RemoteSearch<'_> {
     ) -> Result<Vec<Offset>, StoreError> {
         let mut offsets = vec![self.offsets.end.plus(-1)];
         match objects.find(&self.chain, self.offsets.end.plus(-1)).await {
-            Ok(trailer) if self.key.is_some() => {
+            Ok(trailer) if !self.keys.is_empty() => {
                 let earlier = trailer.entries().rev().skip(1).take_while(|it| it.level == 0);
                 let lasts = earlier.map(|entry| entry.last.name.end.plus(-1));
                 offsets
@@ -101,9 +102,9 @@ impl RemoteSearch<'_> {
                 return damaged(offsets.start);
             }
         };
-        let candidates = match self.key {
-            Some(key) => objects.batches_with_key(&trailer, key).await?,
-            None => None,
+        let candidates = match self.keys {
+            [] => None,
+            keys => objects.batches_with_keys(&trailer, keys).await?,
         };
         // The first batch may begin below the object.
         let first = trailer.object.name.first;

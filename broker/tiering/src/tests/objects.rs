@@ -210,11 +210,16 @@ fn key_lookup_needs_two_requests() {
     (0..12).for_each(|_| fixture.append(5, None));
     fixture.upload(1 << 20, 200).unwrap();
     let trailer = now(fixture.objects.find(&fixture.chain(0), Offset::ZERO)).unwrap();
-    let find = |key: &[u8]| now(fixture.objects.batches_with_key(&trailer, key)).unwrap();
+    let find_any = |keys: &[&'static [u8]]| {
+        let keys: Vec<_> = keys.iter().copied().map(bytes::Bytes::from_static).collect();
+        now(fixture.objects.batches_with_keys(&trailer, &keys)).unwrap()
+    };
+    let find = |key: &'static [u8]| find_any(&[key]);
     let before = fixture.store.counts().gets;
     assert_eq!(find(b"2"), Some([2, 12, 22].map(Offset::new).to_vec()));
     assert_eq!(fixture.store.counts().gets - before, 2);
     assert_eq!(find(b"absent"), Some(Vec::new()));
+    assert_eq!(find_any(&[b"2", b"absent"]), find(b"2"));
     fixture.flip(0, usize::try_from(trailer.keys.unwrap().range().end).unwrap() - 1);
     assert_eq!(find(b"2"), None);
 }

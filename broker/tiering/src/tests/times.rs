@@ -23,7 +23,7 @@ fn search_by_time_passes_later_objects_by_their_lists() {
     while end > Offset::ZERO {
         let offsets = Offset::ZERO..end;
         let isolation = Isolation::ReadCommitted;
-        let search = RemoteSearch { chain, offsets, key: None, times, isolation, bytes_max: 1 };
+        let search = RemoteSearch { chain, offsets, keys: &[], times, isolation, bytes_max: 1 };
         for piece in now(search.load(&fixture.objects)).unwrap() {
             let (RemotePiece::Batches(from, _)
             | RemotePiece::Skipped(from)
