@@ -535,6 +535,8 @@ defects! {
     StopMarkers = "stop-markers",
     /// Go on copying while too many bytes of a tiered mirror wait for their upload.
     IgnoreFullMirror = "ignore-full-mirror",
+    /// Let a backup read a partition's number of erasures after its copy, instead of before it.
+    CountErasuresAfterCopy = "count-erasures-after-copy",
 }
 
 impl fmt::Display for Defect {
