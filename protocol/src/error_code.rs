@@ -285,6 +285,10 @@ codes! {
     /// The checks before an attachment have advanced, and nothing was changed. A new call with a
     /// new deadline continues them.
     ChecksUnfinished = 180, Never, "checks unfinished";
+
+    // Erasure
+    /// The open orders have as many ranges as they may; nothing was ordered.
+    TooManyErasures = 190, Later, "too many erasures";
 }
 
 impl ErrorCode {

@@ -6,8 +6,8 @@
 //!
 //! Owns the record batch ([`batch`]), the native protocol ([`native`]), Kafka's protocol
 //! ([`kafka`]), the frames of both ([`frame`]), users, ACLs and quotas as values ([`access`]), the
-//! conditions of a search ([`filter`]), the escaping of clients' texts ([`text`]), and the shared
-//! identifiers and error codes.
+//! conditions of a search ([`filter`]), the offsets of an erasure ([`erasure`]), the escaping of
+//! clients' texts ([`text`]), and the shared identifiers and error codes.
 //! Never does I/O, reads a clock or awaits.
 //!
 //! Invariant: decoding never panics, and allocates no more than the received bytes justify.
@@ -18,6 +18,7 @@ pub mod access;
 pub mod batch;
 pub mod codec;
 mod declare;
+pub mod erasure;
 mod error_code;
 pub mod filter;
 pub mod frame;

@@ -1,4 +1,4 @@
-//! Rewrites a stored batch with a part of its records, for compaction and for queues.
+//! Rewrites a stored batch with a part of its records, for compaction, erasure and queues.
 //!
 //! Preserves the batch's base offset, last offset, leader epoch, producer and sequences, codec and
 //! timestamp type, and of each kept record the offset, timestamp, key, value and headers.
@@ -90,6 +90,14 @@ impl BatchRewriter {
         self.record_count += 1;
         self.max_timestamp = self.max_timestamp.max(record.timestamp);
         true
+    }
+
+    /// Like [`keep`](Self::keep), for a record that stays [encoded](super::Records::encoded) as in
+    /// the source batch. The batch must not get a new horizon.
+    pub(crate) fn keep_encoded(&mut self, record: &[u8], timestamp: TimestampMs) {
+        self.records.extend_from_slice(record);
+        self.record_count += 1;
+        self.max_timestamp = self.max_timestamp.max(timestamp);
     }
 
     /// Appends the finished batch to `target`; returns its header.

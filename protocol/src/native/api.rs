@@ -234,6 +234,10 @@ apis! {
     LogLevel(LogLevelRequest) = 116, "log_level", 0..=0;
     /// The operating system and the metrics of the responding broker.
     Diagnostics(DiagnosticsRequest) = 119, "diagnostics", 0..=0;
+    /// Orders all copies of a partition to remove records.
+    EraseRecords(EraseRecordsRequest) = 125, "erase_records", 0..=0;
+    /// The orders of erasure, and the copies that may still have their records.
+    DescribeErasures(DescribeErasuresRequest) = 126, "describe_erasures", 0..=0;
 }
 
 message! {

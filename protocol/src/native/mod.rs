@@ -46,6 +46,7 @@ mod disk_moves;
 mod drain_broker;
 mod elect_leaders;
 mod end_transaction;
+mod erasure;
 mod explain_access;
 mod export_access;
 mod export_commits;
@@ -183,6 +184,11 @@ pub use disk_moves::{
 pub use drain_broker::{DrainBrokerRequest, DrainBrokerResponse};
 pub use elect_leaders::{ElectLeadersRequest, ElectLeadersResponse, Elected, Election};
 pub use end_transaction::{EndTransactionRequest, EndTransactionResponse, TransactionalWriter};
+pub use erasure::{
+    DescribeErasuresRequest, DescribeErasuresResponse, DescribedCopy, DescribedErasure,
+    DescribedLeftover, DescribedOrder, ERASED_RANGES_MAX, EraseRecordsRequest,
+    EraseRecordsResponse, ErasureWait, LeftoverKind, RangeToErase,
+};
 pub use explain_access::{ExplainAccessRequest, ExplainAccessResponse};
 pub use export_access::{ExportAccessRequest, ExportAccessResponse};
 pub use export_commits::{

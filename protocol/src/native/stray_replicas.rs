@@ -7,6 +7,9 @@ use crate::{PartitionIndex, TopicId};
 message! {
     /// Lists the partition folders of a broker that the metadata does not know, and removes the
     /// named folders.
+    ///
+    /// The list also has each `.cut` file, under its partition, and each `journal.damaged/`, with a
+    /// topic of all zeros and the partition -1.
     pub struct StrayReplicasRequest {
         /// The folders to remove; may be empty.
         pub remove: Vec<StrayId>,
