@@ -535,6 +535,28 @@ defects! {
     StopMarkers = "stop-markers",
     /// Go on copying while too many bytes of a tiered mirror wait for their upload.
     IgnoreFullMirror = "ignore-full-mirror",
+    /// Erase the named offsets in the batches of any leader epoch.
+    EraseInAnyEpoch = "erase-in-any-epoch",
+    /// Count the confirmation of an erasure although the partition epoch has risen since.
+    ConfirmInOldPartitionEpoch = "confirm-in-old-partition-epoch",
+    /// Count the confirmation of an erasure although a further request has added ranges.
+    ConfirmOldOrder = "confirm-old-order",
+    /// Repair a segment with batches that still have erased records.
+    RepairWithoutThinning = "repair-without-thinning",
+    /// Confirm an erasure while the journal may still have the records.
+    ConfirmBeforeJournal = "confirm-before-journal",
+    /// Deliver erased jobs from the cache of a queue.
+    KeepErasedJobs = "keep-erased-jobs",
+    /// Confirm an erasure while a move between disks has a second copy of the log.
+    IgnoreFutureLog = "ignore-future-log",
+    /// Merge topics while one of them has an order of erasure.
+    MergeDespiteErasure = "merge-despite-erasure",
+    /// Write an object whatever the store has under its name.
+    UnconditionalUpload = "unconditional-upload",
+    /// Take a block for damaged because it does not match a cached trailer.
+    StaleTrailerIsDamage = "stale-trailer-is-damage",
+    /// Confirm an erasure for the store without listing the partition's folder.
+    ConfirmStoreUnlisted = "confirm-store-unlisted",
     /// Let a backup read a partition's number of erasures after its copy, instead of before it.
     CountErasuresAfterCopy = "count-erasures-after-copy",
 }
