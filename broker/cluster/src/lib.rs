@@ -73,14 +73,14 @@ pub use controller::check_unprotected;
 pub use controller::recover as plan_recovery;
 pub use controller::{
     ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, AttachOrder, Attachment, BrokerRemoval, CreatedReplica,
-    CreatedTopic, Deletion, DirectoryChange, EDITS_MAX, Each, Extension, IsrChange, IsrMember,
-    MergeChange, MoveAction, MoveOrder, MoveWait, NewTopic, OFFSETS_TOPIC, ProducerIdBlock,
-    QUOTAS_MAX, Refusal, RegisteredDirectory, Registration, RemovalReason, ReplacedRange,
-    ReplicaReport, RestoreOrder, RestoredCluster, RestoredTopic, Rules, SettingChange, StartRaise,
-    TopicChange, TopicSelector, TopicSettings, USERS_MAX, UpgradeTimer, VoterSelection,
-    check_finish, check_omitted_defaults, check_upgrade, estimate_replaced, first_producer_id,
-    inherit_from_trash, is_healthy, may_join_isr, plan_new_cluster, plan_restoration,
-    rule_on_attach,
+    CreatedTopic, Deletion, DirectoryChange, EDITS_MAX, Each, ErasureConfirmation, Extension,
+    IsrChange, IsrMember, MergeChange, MoveAction, MoveOrder, MoveWait, NewErasure, NewTopic,
+    OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal, RegisteredDirectory, Registration,
+    RemovalReason, ReplacedRange, ReplicaReport, RestoreOrder, RestoredCluster, RestoredTopic,
+    Rules, SettingChange, StartRaise, TopicChange, TopicSelector, TopicSettings, USERS_MAX,
+    UpgradeTimer, VoterSelection, check_finish, check_omitted_defaults, check_upgrade,
+    estimate_replaced, first_producer_id, inherit_from_trash, is_healthy, may_join_isr,
+    plan_new_cluster, plan_restoration, rule_on_attach,
 };
 pub use forming::{
     BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,
@@ -110,6 +110,7 @@ pub use metadata::catalog::{Catalog, CatalogError};
 pub use metadata::cluster_settings::{Balance, ClusterSettings, SHARE_DISKS, SettingEdit};
 pub use metadata::delta::Delta;
 pub use metadata::entry_id::{EntryId, LastEntry, MetadataIndex, Term};
+pub use metadata::erasures::{EndedErasures, ErasedCopy, ErasureOrder, Erasures};
 pub use metadata::exported_access::ExportedAccess;
 pub use metadata::former_names::LostName;
 pub use metadata::group_configs::GroupConfigs;
@@ -122,12 +123,13 @@ pub use metadata::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     BrokerRemoved, CatalogBegun, CatalogWritten, ClusterCreated, ClusterRecovered,
     ControllerChanged, CredentialsChanged, DirectoryAssigned, DirectoryRegistered, DrainChanged,
-    FactorChanged, FormerPasswordChanged, GroupConfigChanged, HeadsChanged, LeaderEpochsRaised,
-    METADATA_VERSION, METADATA_VERSION_MIN, MetadataRecord, MetadataVersionRaised, NamesLost,
-    PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QuotaChanged,
-    RequestsAnswered, SAFE_DEFAULTS_SINCE, SaltKeyChosen, SettingsChanged, SicknessChanged,
-    SpaceStopsChanged, StoreClaimChanged, StoreProblemChanged, TopicConfigChanged, TopicCreated,
-    TopicDeleted, TopicRenamed, TopicsGone, VotersChanged, VotersChosen,
+    ErasureConfirmed, ErasureEnded, ErasureOrdered, FactorChanged, FormerPasswordChanged,
+    GroupConfigChanged, HeadsChanged, LeaderEpochsRaised, METADATA_VERSION, METADATA_VERSION_MIN,
+    MetadataRecord, MetadataVersionRaised, NamesLost, PartitionChanged, PartitionsAdded,
+    ProducerIdsGranted, ProducerIdsReserved, QuotaChanged, RequestsAnswered, SAFE_DEFAULTS_SINCE,
+    SaltKeyChosen, SettingsChanged, SicknessChanged, SpaceStopsChanged, StoreClaimChanged,
+    StoreProblemChanged, TopicConfigChanged, TopicCreated, TopicDeleted, TopicRenamed, TopicsGone,
+    VotersChanged, VotersChosen,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;

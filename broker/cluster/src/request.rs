@@ -18,9 +18,9 @@ use thalweg_storage::Suspicion;
 
 use crate::controller::{
     self, AccessEdit, AttachOrder, Attachment, BrokerRemoval, ControllerPlan, CreatedReplica,
-    CreatedTopic, Deletion, DirectoryChange, Each, Extension, FactorChange, IsrChange, MergeChange,
-    MoveOrder, NewTopic, ProducerIdBlock, Refusal, Registration, ReplicaReport, RestoreOrder,
-    Rules, StartRaise, TopicChange, TopicSelector,
+    CreatedTopic, Deletion, DirectoryChange, Each, ErasureConfirmation, Extension, FactorChange,
+    IsrChange, MergeChange, MoveOrder, NewErasure, NewTopic, ProducerIdBlock, Refusal,
+    Registration, ReplicaReport, RestoreOrder, Rules, StartRaise, TopicChange, TopicSelector,
 };
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::cluster_settings::SettingEdit;
@@ -406,6 +406,17 @@ requests! {
             broker_epoch: BrokerEpoch,
             stops: Vec<SpaceStop>,
         } = 56 -> Done {},
+        /// Orders all copies of a partition to remove records.
+        OrderErasure {
+            order: NewErasure,
+            /// Only validates the request.
+            validate_only: bool,
+        } = 60 -> ErasureOrdered { number: u64 },
+        /// Reports copies that have none of the records of their orders. Only an image shows the
+        /// result.
+        ConfirmErasures {
+            confirmations: Vec<ErasureConfirmation>,
+        } = 61 -> Done {},
     }
 }
 
@@ -475,6 +486,10 @@ variants! {
         TopicsTrashed {
             deletions: Each<Deletion>,
         } = 15,
+        /// An erasure was ordered.
+        ErasureOrdered {
+            number: u64,
+        } = 20,
     }
 }
 
@@ -653,6 +668,13 @@ impl ControllerRequest {
             }
             Self::RestartUploads { partition } => {
                 Ok(done(controller::restart_uploads(image, *partition)))
+            }
+            Self::OrderErasure { order, validate_only } => {
+                let (records, number) = controller::order_erasure(image, order, rules)?;
+                Ok((unless(*validate_only, records), ControllerResponse::ErasureOrdered { number }))
+            }
+            Self::ConfirmErasures { confirmations } => {
+                controller::confirm_erasures(image, confirmations).map(done)
             }
             Self::ClearSuspicions { checked } => {
                 Ok(done(controller::clear_suspicions(image, checked)))

@@ -14,6 +14,7 @@
 //! only keeps consumers from spoiling a long copy: it is the hold that makes the last step safe.
 
 use thalweg_protocol::TopicId;
+use thalweg_safeguards::defects::{Defect, planted};
 
 use super::partition_draft::raise_leader_epochs;
 use super::plan::ControllerPlan;
@@ -128,12 +129,24 @@ impl<'a> MergedTopics<'a> {
             )
         } else if deleted.is_mirror() || newer.mirror().first_epoch.is_some() {
             "one of the topics is a mirror; keep the topics apart with --displace NAME".to_owned()
+        } else if self.has_erasure() {
+            "records are being erased in one of the topics; merge them once that has ended"
+                .to_owned()
         } else {
             format!(
                 "the deleted topic with the id {} is being merged with it; finish that merge first",
                 rival?.id
             )
         })
+    }
+
+    /// The copies have other offsets, so no order of the newer topic would name them.
+    fn has_erasure(&self) -> bool {
+        if planted(Defect::MergeDespiteErasure) {
+            return false;
+        }
+        let erasures = self.image.erasures();
+        [self.deleted, self.newer].iter().any(|topic| erasures.orders_of(topic.id).next().is_some())
     }
 
     fn refuse(&self, reason: &str) -> Refusal {

@@ -13,6 +13,7 @@ mod defaults;
 mod directories;
 mod drain;
 mod election;
+mod erasure;
 mod factor;
 mod group_configs;
 mod heads;
@@ -54,6 +55,7 @@ pub use attachment::{AttachOrder, Attachment, ReplacedRange, estimate_replaced, 
 pub use brokers::{CreatedReplica, ReplicaReport};
 pub use directories::DirectoryChange;
 pub use election::is_healthy;
+pub use erasure::{ErasureConfirmation, NewErasure};
 pub use heads::{Extension, StartRaise};
 pub use isr::{IsrChange, IsrMember, RemovalReason};
 pub use merge::MergeChange;
@@ -87,6 +89,7 @@ pub(crate) use cluster_settings::change_settings;
 pub(crate) use defaults::report_defaults;
 pub(crate) use directories::change_directories;
 pub(crate) use drain::{check_drained, drain};
+pub(crate) use erasure::{confirm_erasures, order_erasure};
 pub(crate) use group_configs::change_group_configs;
 pub(crate) use heads::{
     begin_catalog, clear_suspicions, confirm_catalog, confirm_schemas, extend, raise_starts,

@@ -48,6 +48,14 @@ pub enum Refusal {
     NameTaken { name: TopicName },
     #[error("topic {name} cannot be merged: {reason}")]
     Merge { name: TopicName, reason: String },
+    #[error("topic {name}: no records are erased, because {reason}")]
+    Erasure { name: TopicName, reason: &'static str },
+    #[error("partition {partition}: no records are erased, because the leader epoch is over")]
+    OutdatedErasure { partition: TopicPartition },
+    #[error(
+        "the erasures that have not ended name {has} ranges of offsets, and at most {max} are possible: try again once some have ended"
+    )]
+    TooManyErasures { has: usize, max: usize },
     /// The topic belongs to the brokers.
     #[error("topic {name} is internal: it cannot be {action}")]
     Internal {
@@ -379,6 +387,7 @@ impl Refusal {
             }
             Self::Protected { .. } => ErrorCode::TopicProtected,
             Self::Rule { .. } => ErrorCode::PolicyViolation,
+            Self::TooManyErasures { .. } => ErrorCode::TooManyErasures,
             Self::NotMirror { .. } => ErrorCode::NotMirror,
             Self::Placement { .. } => ErrorCode::InvalidPlacement,
             Self::Config { .. } | Self::ClusterSetting { .. } | Self::GroupConfig { .. } => {
@@ -411,6 +420,7 @@ impl Refusal {
             | Self::OutdatedCatalog { .. }
             | Self::Attach { .. }
             | Self::Merge { .. }
+            | Self::Erasure { .. }
             | Self::Election { .. } => ErrorCode::InvalidRequest,
             Self::OldRelease { .. } | Self::OldBroker { .. } | Self::NotUpgraded { .. } => {
                 ErrorCode::UnsupportedVersion
@@ -425,9 +435,10 @@ impl Refusal {
             Self::AccessLimit { .. } => ErrorCode::AccessLimit,
             Self::Forwarded { code, .. } => *code,
             Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
-            Self::StaleLeader { .. } | Self::StaleReplica { .. } | Self::OutdatedHead { .. } => {
-                ErrorCode::FencedLeaderEpoch
-            }
+            Self::StaleLeader { .. }
+            | Self::StaleReplica { .. }
+            | Self::OutdatedHead { .. }
+            | Self::OutdatedErasure { .. } => ErrorCode::FencedLeaderEpoch,
             // The leader waits for the newer image and proposes again.
             Self::StalePartition { .. } => ErrorCode::UnknownLeaderEpoch,
             Self::NoProducerIds | Self::Planned(_) => ErrorCode::Internal,

@@ -7,6 +7,7 @@ mod comparisons;
 mod defaults;
 mod drain;
 mod elections;
+mod erasure;
 mod factor;
 mod isr;
 mod migration;

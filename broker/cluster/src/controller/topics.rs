@@ -11,7 +11,7 @@ use super::topic_requests::{
     CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
 };
 use super::{
-    Refusal, Rules, configs, factor, manual_placement, mirrors, omissions, protection,
+    Refusal, Rules, configs, erasure, factor, manual_placement, mirrors, omissions, protection,
     registry_topic, replicas, topic_rules,
 };
 use crate::metadata::image::{
@@ -204,6 +204,7 @@ pub(crate) fn alter(
     let configs = configs::altered(image, topic, &altered, asked, rules)?;
     let configs = mirrors::keep_settings(topic, asked, configs)?;
     let configs = protection::check_change(topic, asked, configs, rules)?;
+    erasure::check_change(image, topic, &configs, rules)?;
     omissions::check_replacement(topic, asked, &configs, rules)?;
     registry_topic::check(image, &topic.name, altered.partitions.len(), &configs)?;
     registry_topic::check_validation(image, &topic.name, &configs, rules)?;

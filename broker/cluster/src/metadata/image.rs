@@ -16,12 +16,14 @@ use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
     TimestampMs, TopicId, TopicName, TopicPartition, number,
 };
+use thalweg_safeguards::defects::{Defect, planted};
 
 pub(crate) use self::replica_counts::Counted;
 pub use self::topics::ChangedTopic;
 use self::topics::Topics;
 use super::cluster_settings::ClusterSettings;
 use super::entry_id::{MetadataIndex, Term};
+use super::erasures::{ErasedCopy, Erasures};
 use super::field::fields;
 use super::former_names::FormerNames;
 use super::group_configs::GroupConfigs;
@@ -481,6 +483,7 @@ pub struct Image {
     pub(crate) access: Access,
     pub(super) group_configs: GroupConfigs,
     pub(super) tiering: Tiering,
+    pub(super) erasures: Erasures,
 }
 
 impl Default for Image {
@@ -510,6 +513,7 @@ impl Default for Image {
             access: Access::default(),
             group_configs: GroupConfigs::default(),
             tiering: Tiering::default(),
+            erasures: Erasures::default(),
         }
     }
 }
@@ -819,6 +823,30 @@ impl Image {
         has_claim
             || self.tiering.known_catalogs().next().is_some()
             || self.tiered_topics().next().is_some()
+    }
+
+    pub const fn erasures(&self) -> &Erasures {
+        &self.erasures
+    }
+
+    /// The copies of a partition whose confirmation its order of erasure still needs.
+    pub fn awaited_copies(&self, topic_partition: TopicPartition) -> Vec<ErasedCopy> {
+        let (Some(order), Some(topic), Some(entry)) = (
+            self.erasures.order(topic_partition),
+            self.topic(topic_partition.topic),
+            self.partition(topic_partition),
+        ) else {
+            return Vec::new();
+        };
+        let is_awaited = |copy: &ErasedCopy| {
+            let confirmed = order.confirmed.get(copy);
+            if planted(Defect::ConfirmInOldPartitionEpoch) {
+                return confirmed.is_none();
+            }
+            confirmed != Some(&entry.partition_epoch.get())
+        };
+        let replicas = entry.brokers().map(|broker| ErasedCopy::Replica { broker });
+        replicas.chain(topic.is_tiered().then_some(ErasedCopy::Store)).filter(is_awaited).collect()
     }
 
     /// The users, ACLs and quotas.

@@ -4,6 +4,7 @@ pub(crate) mod catalog;
 pub(crate) mod cluster_settings;
 pub(crate) mod delta;
 pub(crate) mod entry_id;
+pub(crate) mod erasures;
 pub(crate) mod exported_access;
 pub(crate) mod field;
 pub(crate) mod former_names;

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thalweg_protocol::access::{Acl, QuotaEntity, QuotaKey, QuotaValue, ScramCredential, Secret};
 use thalweg_protocol::codec::{Reader, Writer};
+use thalweg_protocol::erasure::ErasedRange;
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, PartitionIndex, ProducerId,
     TimestampMs, TopicId, TopicName, TopicPartition,
@@ -19,6 +20,7 @@ use thalweg_storage::Head;
 use thalweg_storage::object::PendingMarker;
 
 use super::cluster_settings::SettingEdit;
+use super::erasures::{EndedErasures, ErasedCopy};
 use super::field::{MetadataField, fields};
 use super::former_names::LostName;
 use super::image::{
@@ -210,6 +212,9 @@ kinds! {
     NamesLost = 40, versions [8];
     SpaceStopsChanged = 43, versions [8, 9];
     FormerPasswordChanged = 45, versions [8];
+    ErasureOrdered = 50, versions [9];
+    ErasureConfirmed = 51, versions [9];
+    ErasureEnded = 52, versions [9];
 }
 
 fields! {
@@ -535,6 +540,30 @@ fields! {
     pub struct SpaceStopsChanged {
         pub broker: BrokerId,
         pub stops: Vec<SpaceStop>,
+    }
+
+    /// Begins the order of a partition, or adds to it. No earlier confirmation counts any more.
+    pub struct ErasureOrdered {
+        pub partition: TopicPartition,
+        /// Larger than all earlier numbers of the partition.
+        pub number: u64,
+        pub ordered: TimestampMs,
+        pub ranges: Vec<ErasedRange>,
+        /// False if the ranges have only offsets below the log start.
+        pub names_records: bool,
+    }
+
+    /// A copy has none of the records of the partition's order.
+    pub struct ErasureConfirmed {
+        pub partition: TopicPartition,
+        pub copy: ErasedCopy,
+        pub partition_epoch: PartitionEpoch,
+    }
+
+    /// All copies have confirmed the order of a partition.
+    pub struct ErasureEnded {
+        pub partition: TopicPartition,
+        pub ended: EndedErasures,
     }
 
     /// Settings of the cluster have changed.

@@ -1,18 +1,21 @@
 //! Applies records to images. No other code changes an image, neither live nor at restart.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, TopicId, TopicPartition};
 
 use super::entry_id::{MetadataIndex, Term};
+use super::erasures::ErasureOrder;
 use super::former_names::LostName;
 use super::image::{Broker, Configs, Image, Partition, RemovedBroker, Topic};
 use super::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     ClusterCreated, ClusterRecovered, DirectoryAssigned, DirectoryRegistered, DrainChanged,
-    HeadsChanged, METADATA_VERSION, MetadataRecord, PartitionChanged, PartitionsAdded,
-    ProducerIdsGranted, ProducerIdsReserved, SEVERAL_BROKERS_SINCE, SHARING_SINCE,
-    SpaceStopsChanged, TopicConfigChanged, TopicCreated, TopicRenamed,
+    ErasureConfirmed, ErasureOrdered, HeadsChanged, METADATA_VERSION, MetadataRecord,
+    PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved,
+    SEVERAL_BROKERS_SINCE, SHARING_SINCE, SpaceStopsChanged, TopicConfigChanged, TopicCreated,
+    TopicRenamed,
 };
 use super::replay_error::ReplayError;
 use super::request_id::AnsweredRequest;
@@ -181,7 +184,35 @@ impl Image {
                 self.tiering.set_problem(record.broker, record.problem);
                 Ok(())
             }
+            MetadataRecord::ErasureOrdered(record) => self.order_erasure(record),
+            MetadataRecord::ErasureConfirmed(record) => self.confirm_erasure(record),
+            MetadataRecord::ErasureEnded(record) => {
+                self.copy_partition("ErasureEnded", record.partition)?;
+                self.erasures.end(record.partition, record.ended);
+                Ok(())
+            }
         }
+    }
+
+    fn order_erasure(&mut self, record: &ErasureOrdered) -> Result<(), ReplayError> {
+        self.copy_partition("ErasureOrdered", record.partition)?;
+        let added = ErasureOrder {
+            number: record.number,
+            ordered: record.ordered,
+            offsets: Arc::new(record.ranges.iter().copied().collect()),
+            names_records: record.names_records,
+            confirmed: BTreeMap::new(),
+        };
+        self.erasures.add(record.partition, added);
+        Ok(())
+    }
+
+    fn confirm_erasure(&mut self, record: &ErasureConfirmed) -> Result<(), ReplayError> {
+        let partition = record.partition;
+        let order =
+            self.erasures.order_mut(partition).ok_or(ReplayError::NoErasure { partition })?;
+        order.confirmed.insert(record.copy, record.partition_epoch.get());
+        Ok(())
     }
 
     fn change_heads(&mut self, record: &HeadsChanged) -> Result<(), ReplayError> {
@@ -421,6 +452,7 @@ impl Image {
         if topic.is_tiered() {
             self.tiering.forget(id, topic.partition_ids());
         }
+        self.erasures.forget(topic.partition_ids());
         self.remember_name(&topic);
         // Stored entries of the first version must give the same image as they did then.
         if self.metadata_version >= SEVERAL_BROKERS_SINCE {

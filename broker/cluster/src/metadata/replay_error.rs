@@ -37,6 +37,8 @@ pub enum ReplayError {
         /// The record's epoch.
         new: BrokerEpoch,
     },
+    #[error("ErasureConfirmed: partition {partition} has no order")]
+    NoErasure { partition: TopicPartition },
     #[error("{record}: there is no topic {topic}")]
     UnknownTopic {
         /// The kind of record.

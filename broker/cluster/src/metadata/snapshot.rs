@@ -5,13 +5,15 @@ use std::sync::Arc;
 use thalweg_protocol::access::Quota;
 use thalweg_protocol::{BrokerId, ProducerId};
 
-use super::image::{Image, Topic};
+use super::erasures::Erasures;
+use super::image::{Image, PartitionEpoch, Topic};
 use super::record::{
     AclsChanged, BrokerFenceChanged, BrokerRegistered, BrokerRemoved, ClusterCreated,
-    ClusterRecovered, CredentialsChanged, DrainChanged, FormerPasswordChanged, GroupConfigChanged,
-    HeadsChanged, MetadataRecord, NamesLost, ProducerIdsGranted, ProducerIdsReserved, QuotaChanged,
-    RequestsAnswered, SaltKeyChosen, SettingsChanged, SicknessChanged, SpaceStopsChanged,
-    StoreClaimChanged, StoreProblemChanged, TopicCreated, TopicsGone, VotersChanged, VotersChosen,
+    ClusterRecovered, CredentialsChanged, DrainChanged, ErasureConfirmed, ErasureEnded,
+    ErasureOrdered, FormerPasswordChanged, GroupConfigChanged, HeadsChanged, MetadataRecord,
+    NamesLost, ProducerIdsGranted, ProducerIdsReserved, QuotaChanged, RequestsAnswered,
+    SaltKeyChosen, SettingsChanged, SicknessChanged, SpaceStopsChanged, StoreClaimChanged,
+    StoreProblemChanged, TopicCreated, TopicsGone, VotersChanged, VotersChosen,
 };
 use super::tiering::{StoreClaim, Tiering};
 use super::voters::Voters;
@@ -82,6 +84,7 @@ impl Image {
             GroupConfigChanged { group: group.to_owned(), changes: changes.collect() }.into()
         }));
         records.extend(tiering_records(&self.tiering));
+        records.extend(erasure_records(&self.erasures));
         records
     }
 
@@ -151,6 +154,28 @@ fn tiering_records(tiering: &Tiering) -> impl Iterator<Item = MetadataRecord> {
         MetadataRecord::from(StoreProblemChanged { broker: *broker, problem: Some(*problem) })
     });
     heads.into_iter().chain(claim.map(|claim| StoreClaimChanged { claim }.into())).chain(problems)
+}
+
+/// The ended orders come first, because each end removes the open order.
+fn erasure_records(erasures: &Erasures) -> Vec<MetadataRecord> {
+    let ended = erasures.all_ended();
+    let mut records: Vec<MetadataRecord> =
+        ended.map(|(partition, ended)| ErasureEnded { partition, ended }.into()).collect();
+    for (partition, order) in erasures.orders() {
+        let ordered = ErasureOrdered {
+            partition,
+            number: order.number,
+            ordered: order.ordered,
+            ranges: order.offsets.ranges().collect(),
+            names_records: order.names_records,
+        };
+        records.push(ordered.into());
+        records.extend(order.confirmed.iter().map(|(&copy, &epoch)| {
+            let partition_epoch = PartitionEpoch::new(epoch);
+            MetadataRecord::from(ErasureConfirmed { partition, copy, partition_epoch })
+        }));
+    }
+    records
 }
 
 fn access_records(access: &Access) -> impl Iterator<Item = MetadataRecord> {

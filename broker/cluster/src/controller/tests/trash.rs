@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use thalweg_config::{MirrorState, TopicOverrides};
 use thalweg_protocol::mirror::{MIRROR_FIRST_EPOCH, MIRROR_SOURCE};
 use thalweg_protocol::{ErrorCode, TimestampMs, TopicName};
+use thalweg_safeguards::defects::Defect;
 
 use super::*;
 use crate::check::{Contact, check};
@@ -498,6 +499,23 @@ fn merge_finishes_only_in_its_last_hold() {
     assert_eq!((topic.id, cluster.image.writers_of(topic)), (deleted, MirrorState::Never));
     assert!(topic.partitions[0].leader_epoch > newer_epoch);
     assert!(cluster.image.was_deleted(newer) && !cluster.image.has_trash());
+}
+
+#[test]
+fn merge_and_erasure_exclude_each_other_unless_defective() {
+    let guarantee = "copies records that are being erased";
+    thalweg_harness::assert_caught(&[(Defect::MergeDespiteErasure, guarantee)], |_| {
+        let (mut cluster, topics @ [_, newer]) = ControllerCluster::with_namesake(0, &[]);
+        let partition = TopicPartition::new(newer, PartitionIndex::new(0));
+        cluster.merge(topics, MergeChange::Begin).unwrap();
+        let hold = cluster.hold(topics);
+        cluster.order(cluster.new_erasure(partition, 1)).unwrap_err();
+        cluster.merge(topics, MergeChange::Release { hold }).unwrap();
+        cluster.order(cluster.new_erasure(partition, 1)).unwrap();
+        for step in [MergeChange::Begin, MergeChange::Hold] {
+            assert!(cluster.merge(topics, step).is_err(), "the merge {guarantee}");
+        }
+    });
 }
 
 #[test]

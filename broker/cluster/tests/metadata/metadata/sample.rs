@@ -7,11 +7,12 @@ use thalweg_cluster::{
     AclsChanged, AnsweredRequest, AssignedReplica, Balance, BrokerChanged, BrokerFenceChanged,
     BrokerRegistered, BrokerRemoved, CatalogBegun, CatalogName, CatalogWritten, ClusterCreated,
     ClusterRecovered, Configs, ControllerChanged, ControllerResponse, CredentialsChanged,
-    DirectoryAssigned, DirectoryRegistered, DrainChanged, Endpoint, Factor, FactorChanged,
-    FileMetadataLog, FileMetadataLogOptions, FormerPassword, FormerPasswordChanged,
-    GroupConfigChanged, HeadsChanged, KnownCatalog, LeaderEpochsRaised, LostName, MetadataIndex,
-    MetadataLog, MetadataLogError, MetadataRecord, MetadataVersionRaised, Move, MoveReason,
-    NamesLost, Partition, PartitionChanged, PartitionEpoch, PartitionsAdded, ProducerIdsGranted,
+    DirectoryAssigned, DirectoryRegistered, DrainChanged, EndedErasures, Endpoint, ErasedCopy,
+    ErasureConfirmed, ErasureEnded, ErasureOrdered, Factor, FactorChanged, FileMetadataLog,
+    FileMetadataLogOptions, FormerPassword, FormerPasswordChanged, GroupConfigChanged,
+    HeadsChanged, KnownCatalog, LeaderEpochsRaised, LostName, MetadataIndex, MetadataLog,
+    MetadataLogError, MetadataRecord, MetadataVersionRaised, Move, MoveReason, NamesLost,
+    Partition, PartitionChanged, PartitionEpoch, PartitionsAdded, ProducerIdsGranted,
     ProducerIdsReserved, Proposal, QuotaChanged, RemovedBroker, Replica, ReplicaEnd, RequestId,
     RequestsAnswered, SaltKeyChosen, SettingEdit, SettingsChanged, Sickness, SicknessChanged,
     SpaceStop, SpaceStopsChanged, StopCause, StopTopics, StoreClaim, StoreClaimChanged,
@@ -23,6 +24,7 @@ use thalweg_protocol::access::{
     ScramCredential, ScramHash,
 };
 use thalweg_protocol::batch::control::Marker;
+use thalweg_protocol::erasure::ErasedRange;
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex,
     ProducerEpoch, ProducerId, ProducerPair, TimestampMs, TopicId, TopicName, TopicPartition,
@@ -472,7 +474,35 @@ pub(crate) fn safe_defaults_kinds() -> Vec<Vec<MetadataRecord>> {
     let protected = vec![topic_id(0xb4), topic_id(0xb5)];
     changed.stops[1].topics =
         Some(StopTopics { largest: topic_id(0xb3), has_jobs: true, protected });
-    vec![vec![MetadataVersionRaised { version: 9 }.into()], vec![merging.into(), changed.into()]]
+    let raised = vec![MetadataVersionRaised { version: 9 }.into()];
+    vec![raised, vec![merging.into(), changed.into()], erasure_kinds()]
+}
+
+/// An order that has ended, and an open order with confirmations.
+fn erasure_kinds() -> Vec<MetadataRecord> {
+    let partition = TopicPartition::new(topic_id(0xa4), PartitionIndex::new(0));
+    let range = |start, end, epoch, includes_earlier_epochs| ErasedRange {
+        start: Offset::new(start),
+        end: Offset::new(end),
+        leader_epoch: LeaderEpoch::new(epoch),
+        includes_earlier_epochs,
+    };
+    let ordered = |number| ErasureOrdered {
+        partition,
+        number,
+        ordered: TimestampMs::new(32),
+        ranges: vec![range(50, 52, 2, false), range(0, 40, 3, true)],
+        names_records: true,
+    };
+    let partition_epoch = PartitionEpoch::new(36);
+    let confirmed = |copy| ErasureConfirmed { partition, copy, partition_epoch }.into();
+    vec![
+        ordered(34).into(),
+        ErasureEnded { partition, ended: EndedErasures { last: 34, last_with_records: 33 } }.into(),
+        ordered(35).into(),
+        confirmed(ErasedCopy::Replica { broker: BROKER }),
+        confirmed(ErasedCopy::Store),
+    ]
 }
 
 fn space_stops() -> SpaceStopsChanged {
