@@ -58,7 +58,7 @@ mod sync;
 
 pub use compaction::{
     CompactionError, CompactionPlan, CompactionRequest, CompactionStats, FindRecords, RepairError,
-    TombstonesKeptFrom, WithLog, compact, repair,
+    TombstonesKeptFrom, Unerased, WithLog, compact, erase, repair,
 };
 pub use error::{LogError, ReadError};
 pub use future::{CopyError, FutureLog};
@@ -67,8 +67,8 @@ pub use index::{
     AbortedFile, ChecksumFormat, KEY_INDEX_SUFFIX, KeyEntry, KeyRun, ListedBatch, ZONE_MAP_SUFFIX,
 };
 pub use journal::{
-    JOURNAL_CHECKPOINT_FILE, JOURNAL_FOLDER, JournalLimits, JournalReport, JournalUsage,
-    JournalWork, RunJobs, WriteBack, inspect_journal,
+    JOURNAL_CHECKPOINT_FILE, JOURNAL_FOLDER, JournalLimits, JournalMark, JournalReport,
+    JournalUsage, JournalWork, RunJobs, WriteBack, inspect_journal,
 };
 pub use log::{
     ActivePolicy, AppendError, AppendOutcome, Appended, AppendedMarker, CheckedBatch,

@@ -3,8 +3,11 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use thalweg_protocol::batch::BatchError;
+
 use crate::error::{LogError, ReadError};
 use crate::log_dir::DirRefusal;
+use crate::segment::Segment;
 
 /// Why a run ended early. Everything that it had completed remains valid.
 #[derive(Debug, thiserror::Error)]
@@ -43,6 +46,11 @@ pub enum CompactionError {
 impl CompactionError {
     pub(super) fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
         Self::Io { action, path: path.to_owned(), source }
+    }
+
+    /// The error for a batch with a valid checksum whose records cannot be read.
+    pub(super) fn undecodable(segment: &Segment, position: u64, error: &BatchError) -> Self {
+        Self::Corrupt { path: segment.log_path(), position, reason: error.to_string() }
     }
 
     /// The error of a search for the aborted transactions in `folder`.

@@ -11,8 +11,9 @@
 //! whose records are synced and below the last stable offset. Never reads a clock or waits: the
 //! caller sets the pace.
 //!
-//! [`repair`](mod@repair) replaces a damaged segment in the same way. [`tombstone_scan`] finds the
-//! tombstones for which a run is due without new records.
+//! [`repair`](mod@repair) replaces a segment in the same way if it is damaged, or if [`erasure`]
+//! finds erased records in it. [`tombstone_scan`] finds the tombstones for which a run is due
+//! without new records.
 //!
 //! Invariants:
 //! - offsets have no gaps: a batch that lost all its records is replaced by an *empty batch* that
@@ -32,6 +33,7 @@
 //! - at every moment, even during a power failure, the folder contains either the old segments or
 //!   the new one.
 
+mod erasure;
 mod error;
 mod key_map;
 mod keys;
@@ -48,9 +50,10 @@ mod swap;
 mod tombstone_scan;
 mod transactions;
 
+pub use erasure::Unerased;
 pub use error::CompactionError;
 pub(crate) use leftovers::finish_interrupted_runs;
 pub use plan::CompactionPlan;
-pub use repair::{FindRecords, RepairError, repair};
+pub use repair::{FindRecords, RepairError, erase, repair};
 pub use request::{CompactionRequest, CompactionStats, TombstonesKeptFrom, WithLog};
 pub use run::compact;

@@ -1,5 +1,7 @@
 //! Repairs a damaged segment: writes a copy in which batches of other replicas fill the damaged
-//! ranges, and replaces the segment by it, as compaction does.
+//! ranges, and replaces the segment by it, as compaction does. An erasure writes the same copy
+//! without asking another replica: each copy [thins](thalweg_protocol::erasure) its batches while
+//! the partition has an order.
 //!
 //! ```text
 //!     before:        |40 41|#########|45 46|####|49|
@@ -36,6 +38,8 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader, HEADER_BYTES, checksum};
+use thalweg_protocol::erasure::{BatchThinner, ErasedOffsets};
+use thalweg_safeguards::defects::{Defect, planted};
 
 use super::error::CompactionError;
 use super::output::CompactedFile;
@@ -49,7 +53,10 @@ use crate::read::{BatchChecks, LogReader, TheirBatches, is_as_written};
 use crate::segment::{BadRange, DamageStart, Segment, Walk, WalkStep};
 
 /// The copy while it is written. A start removes it like every `.tmp` file.
-const REPAIR_FILE: &str = "repair.tmp";
+pub(super) const REPAIR_FILE: &str = "repair.tmp";
+
+/// The same for an erasure, which may run beside a repair.
+pub(super) const ERASURE_FILE: &str = "erasure.tmp";
 
 /// The size of one read of damaged bytes.
 const PIECE_BYTES: u64 = 1024 * 1024;
@@ -61,13 +68,13 @@ const CHECKSUM_FIELD: Range<usize> = 17..21;
 /// replica has.
 pub type FindRecords<'a> = &'a mut dyn FnMut(BadRange) -> Option<Bytes>;
 
-/// Why a segment was not repaired. It is unchanged then.
+/// Why a segment was not replaced by its copy. It is unchanged then.
 #[derive(Debug, thiserror::Error)]
 pub enum RepairError {
     /// Only a new copy of the whole log helps.
     #[error("the other replica's batches at offset {at} do not fit into this log: {reason}")]
     Diverged { at: Offset, reason: &'static str },
-    #[error("the disk has no space for a copy of the damaged segment, {bytes} bytes; free space")]
+    #[error("the disk has no space for a copy of the segment, {bytes} bytes; free space")]
     NoSpace { bytes: u64 },
     #[error(transparent)]
     Rewrite(#[from] CompactionError),
@@ -87,6 +94,47 @@ pub fn repair(
     if confirmed > 0 {
         return Ok(confirmed);
     }
+    let copied = replace_by_copy(reader, with_log, at, Purpose::Repair, find, &mut |_| goes_on())?;
+    Ok(copied.restored)
+}
+
+/// Replaces the segment that contains the offset `at` by a copy without the
+/// [erased](LogReader::set_erased) records, and returns their number. Damaged bytes stay. `pace`
+/// gets the bytes that were read and written, and returns whether to go on. Blocks on the disk; run
+/// one erasure of a log at a time.
+pub fn erase(
+    reader: &LogReader,
+    with_log: WithLog<'_>,
+    at: Offset,
+    pace: &mut dyn FnMut(u64) -> bool,
+) -> Result<u64, RepairError> {
+    let copied = replace_by_copy(reader, with_log, at, Purpose::Erasure, &mut |_| None, pace)?;
+    Ok(copied.removed)
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Purpose {
+    Repair,
+    Erasure,
+}
+
+/// The differences between a segment and its copy.
+#[derive(Clone, Copy, Debug, Default)]
+struct Differences {
+    /// The number of offsets in batches of other replicas.
+    restored: u64,
+    /// The number of erased records.
+    removed: u64,
+}
+
+fn replace_by_copy(
+    reader: &LogReader,
+    with_log: WithLog<'_>,
+    at: Offset,
+    purpose: Purpose,
+    find: FindRecords<'_>,
+    pace: &mut dyn FnMut(u64) -> bool,
+) -> Result<Differences, RepairError> {
     let ClosedSegment { segment, end_offset, options } = closed_segment(reader, with_log, at)?;
     let dir = reader.dir();
     let partition_dir = &reader.shared.partition_dir;
@@ -96,9 +144,10 @@ pub fn repair(
     if !dir.take_free_bytes(segment.visible()) {
         return Err(RepairError::NoSpace { bytes: segment.visible() });
     }
-    let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
+    let failed = |error| CompactionError::io("copy", &segment.log_path(), error);
     let file = segment.salvaging(segment.file().map_err(failed)?);
-    let path = partition_dir.path.join(REPAIR_FILE);
+    let is_repair = purpose == Purpose::Repair;
+    let path = partition_dir.path.join(if is_repair { REPAIR_FILE } else { ERASURE_FILE });
     let output = CompactedFile::create(&segment, &path, options.index_interval_bytes);
     let mut copy = SegmentCopy {
         reader,
@@ -110,22 +159,24 @@ pub fn repair(
         listed: ChecksumReader::new(segment.checksums()),
         theirs: TheirBatches::default(),
         compared_end: reader.local_start(),
-        restored: 0,
+        erased: reader.shared.erased.load_full(),
+        thinner: BatchThinner::default(),
+        differences: Differences::default(),
         missing: Vec::new(),
     };
-    let written = copy.write(find, goes_on);
-    let SegmentCopy { output, restored, missing, .. } = copy;
+    let written = copy.write(find, pace);
+    let SegmentCopy { output, differences, missing, .. } = copy;
     // Without any damage the copy is useful too: it ends the quarantine of bytes that were only
     // read wrongly.
-    if written.is_err() || (restored == 0 && !missing.is_empty()) {
+    if written.is_err() || (is_repair && differences.restored == 0 && !missing.is_empty()) {
         drop(partition_dir.fs.remove(&path));
-        return written.map(|()| 0);
+        return written.map(|()| Differences::default());
     }
     let chain = FileChain::new(partition_dir, segment.base_offset(), end_offset);
     exchange(reader, with_log, &[&segment], &chain, output, &missing, |_| true)?;
     let offsets = segment.base_offset()..end_offset;
     change_log(reader, with_log, |log| log.reload_after_repair(&offsets))?;
-    Ok(restored)
+    Ok(differences)
 }
 
 /// Corrects the table of epochs where another replica has the epoch of a disputed batch. Returns
@@ -207,8 +258,9 @@ struct SegmentCopy<'a> {
     /// `compared_end`.
     theirs: TheirBatches,
     compared_end: Offset,
-    /// The number of offsets in batches of other replicas.
-    restored: u64,
+    erased: Option<Arc<ErasedOffsets>>,
+    thinner: BatchThinner,
+    differences: Differences,
     /// The ranges that stay damaged.
     missing: Vec<BadRange>,
 }
@@ -219,18 +271,20 @@ impl SegmentCopy<'_> {
     fn write(
         &mut self,
         find: FindRecords<'_>,
-        goes_on: &dyn Fn() -> bool,
+        pace: &mut dyn FnMut(u64) -> bool,
     ) -> Result<(), RepairError> {
         let segment = self.segment;
         let file = self.file;
         let end = self.segment.visible();
-        let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
+        let failed = |error| CompactionError::io("copy", &segment.log_path(), error);
         let epochs = self.reader.epochs();
         let mut buffer = Vec::new();
         let mut checks = BatchChecks::new(segment, file, &epochs);
         let mut walk = Walk::new(file, 0, end, segment.base_offset());
+        let mut paced = 0;
         while walk.expected() < self.end_offset {
-            if !goes_on() {
+            // Each byte is read and written.
+            if !pace(2 * (walk.position() - std::mem::replace(&mut paced, walk.position()))) {
                 return Err(CompactionError::Stopped.into());
             }
             let damage = DamageStart { from: walk.expected(), position: walk.position() };
@@ -241,11 +295,11 @@ impl SegmentCopy<'_> {
                 {
                     self.compare_unlisted(&found.header, &buffer, find)?;
                 }
-                let fill = |target: &mut Vec<u8>| {
-                    target.extend_from_slice(&buffer);
-                    found.header
+                let pushed = match self.thin(&found.header, &buffer, found.position)? {
+                    Some(thinned) => self.push(&thinned.header, thinned.bytes()),
+                    None => self.push(&found.header, &buffer),
                 };
-                self.output.push(segment, fill).map_err(failed)?;
+                pushed.map_err(failed)?;
                 continue;
             }
             let found = segment.quarantine_damage(file, damage, end, self.end_offset);
@@ -257,6 +311,31 @@ impl SegmentCopy<'_> {
             walk = Walk::new(file, position, end, next_good);
         }
         Ok(self.output.finish(segment).map_err(failed)?)
+    }
+
+    fn push(&mut self, header: &BatchHeader, bytes: &[u8]) -> io::Result<()> {
+        self.output.push(self.segment, |target| {
+            target.extend_from_slice(bytes);
+            *header
+        })
+    }
+
+    /// A verified batch without its erased records; `None` if it has none.
+    fn thin(
+        &mut self,
+        header: &BatchHeader,
+        bytes: &[u8],
+        position: u64,
+    ) -> Result<Option<Batch>, CompactionError> {
+        let Some(erased) = self.erased.as_ref().filter(|erased| erased.touches(header)) else {
+            return Ok(None);
+        };
+        let thinned = Batch::decode(&Bytes::copy_from_slice(bytes))
+            .and_then(|batch| self.thinner.thin(&batch, erased))
+            .map_err(|error| CompactionError::undecodable(self.segment, position, &error))?;
+        let kept = thinned.as_ref().map_or(header.record_count, |it| it.header.record_count);
+        self.differences.removed += u64::from(header.record_count.abs_diff(kept));
+        Ok(thinned)
     }
 
     /// Fails if another replica has other records in the place of a batch that the checksum list
@@ -289,7 +368,10 @@ impl SegmentCopy<'_> {
         find: FindRecords<'_>,
     ) -> Result<(), RepairError> {
         let segment = self.segment;
-        let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
+        let failed = |error| CompactionError::io("copy", &segment.log_path(), error);
+        // The damage is recorded by now. So the check for a later order either finds it, or waits
+        // for this copy.
+        self.erased = self.reader.shared.erased.load_full();
         // The damaged bytes from the offset `at` on.
         let mut at = range.from;
         let mut unreplaced = bytes.clone();
@@ -309,18 +391,23 @@ impl SegmentCopy<'_> {
                     // The size of the missing batches is unknown, and so are all later positions.
                     unreplaced.start = unreplaced.end;
                 }
-                if !self.is_same(&batch, &unreplaced).map_err(failed)? {
+                let mut thinned = self.thin(&batch.header, batch.bytes(), unreplaced.start)?;
+                if planted(Defect::RepairWithoutThinning) {
+                    thinned = None;
+                }
+                let thinned = thinned.as_ref().unwrap_or(&batch);
+                // This log may have thinned the batch before it was damaged.
+                let Some(stored) =
+                    self.first_same([&batch, thinned], &unreplaced).map_err(failed)?
+                else {
                     let reason = "this log had other batches there, or is compacted differently";
                     return Err(RepairError::Diverged { at, reason });
-                }
-                self.leave_out(at, batch.header.base_offset).map_err(failed)?;
-                let fill = |target: &mut Vec<u8>| {
-                    target.extend_from_slice(batch.bytes());
-                    batch.header
                 };
-                self.output.push(segment, fill).map_err(failed)?;
-                unreplaced.start += batch.bytes().len() as u64;
-                self.restored += u64::from(batch.header.last_offset_delta.unsigned_abs()) + 1;
+                self.leave_out(at, batch.header.base_offset).map_err(failed)?;
+                self.push(&thinned.header, thinned.bytes()).map_err(failed)?;
+                unreplaced.start += stored.bytes().len() as u64;
+                self.differences.restored +=
+                    u64::from(batch.header.last_offset_delta.unsigned_abs()) + 1;
                 at = batch.header.next_offset();
             }
             if at == before {
@@ -331,6 +418,20 @@ impl SegmentCopy<'_> {
             return Ok(self.keep_damaged(range, bytes).map_err(failed)?);
         }
         Ok(self.leave_out(at, range.next_good).map_err(failed)?)
+    }
+
+    /// The first form of a batch that this log had at the start of the damaged `bytes`.
+    fn first_same<'b>(
+        &mut self,
+        forms: [&'b Batch; 2],
+        bytes: &Range<u64>,
+    ) -> io::Result<Option<&'b Batch>> {
+        for batch in forms {
+            if self.is_same(batch, bytes)? {
+                return Ok(Some(batch));
+            }
+        }
+        Ok(None)
     }
 
     /// Whether this log had `batch` at the start of the damaged `bytes`.

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::files::{FileNumber, JournalFiles};
 use super::frame::{ENTRY_HEADER_BYTES, FrameEncoder, FrameNumber, JournalEntry, JournalId};
-use super::ledger::{FramePlace, JournalWork, Ledger};
+use super::ledger::{FramePlace, JournalMark, JournalWork, Ledger};
 use super::limits::JournalLimits;
 use super::prepared::PreparedFiles;
 use super::tail::{JournaledLog, Tail};
@@ -240,6 +240,18 @@ impl Journal {
     pub(crate) fn tick(&self) {
         let _between_frames = self.writer.locked();
         self.ledger.locked().tick();
+    }
+
+    pub(crate) fn mark(&self, partition: TopicPartition) -> JournalMark {
+        self.ledger.locked().mark(partition)
+    }
+
+    pub(crate) fn erase_below(&self, mark: JournalMark) -> bool {
+        if mark == JournalMark::default() {
+            return true;
+        }
+        let _between_frames = self.writer.locked();
+        self.ledger.locked().erase_below(mark)
     }
 
     /// Erases the old frames of one file. Returns false if none are due. Call this from one thread.

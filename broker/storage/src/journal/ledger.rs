@@ -54,6 +54,7 @@ const URGENT_FILL: usize = 750;
 
 /// The background work that a journal needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent kinds of work")]
 pub struct JournalWork {
     /// A checkpoint or a new file is due.
     pub needs_maintenance: bool,
@@ -64,7 +65,13 @@ pub struct JournalWork {
     pub write_back_pause: Option<Duration>,
     /// Files have records, so the journal needs ticks until they are erased.
     pub has_records: bool,
+    /// Old frames that an erasure of records waits for can be erased now.
+    pub has_awaited_frames: bool,
 }
+
+/// The end of the frames that had entries of a log at some moment.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct JournalMark(u64);
 
 /// The position of the frame in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,6 +128,12 @@ pub(super) struct Ledger<L> {
     full: VecDeque<FullFile>,
     remnants: Remnants,
     erasing: Option<FileNumber>,
+    /// The first frame of the full and active files.
+    unfreed_start: FrameNumber,
+    /// The frames below it are erased as soon as possible.
+    awaited_end: FrameNumber,
+    /// The last frames of former members, until they are erased.
+    former: BTreeMap<TopicPartition, FrameNumber>,
 }
 
 impl<L> Ledger<L> {
@@ -141,6 +154,9 @@ impl<L> Ledger<L> {
             full: VecDeque::new(),
             remnants: Remnants::default(),
             erasing: None,
+            unfreed_start: FrameNumber(0),
+            awaited_end: FrameNumber(0),
+            former: BTreeMap::new(),
         }
     }
 
@@ -207,6 +223,8 @@ impl<L> Ledger<L> {
     /// Lets all frames grow older. A frame in flight keeps its file active.
     pub(super) fn tick(&mut self) {
         self.remnants.tick();
+        let erased_end = self.erased_end();
+        self.former.retain(|_, last| *last >= erased_end);
         self.active_ticks = self.active_ticks.saturating_add(1);
         if self.active_ticks >= TICKS_MAX && self.end == self.next {
             self.close_active();
@@ -215,7 +233,7 @@ impl<L> Ledger<L> {
 
     /// The bytes to erase now. Their file takes no frames until [`end_erasure`](Self::end_erasure).
     pub(super) fn begin_erasure(&mut self) -> Option<(FileNumber, Range<usize>)> {
-        let due = self.remnants.due(self.active.map(|(file, _)| file));
+        let due = self.due_remnant();
         self.erasing = due.as_ref().map(|(file, _)| *file);
         due
     }
@@ -224,7 +242,40 @@ impl<L> Ledger<L> {
     pub(super) fn end_erasure(&mut self, erased: Option<Range<usize>>) {
         if let Some((file, bytes)) = self.erasing.take().zip(erased) {
             self.remnants.overwritten(file, &bytes);
+        } else {
+            // Otherwise the next attempt would follow at once.
+            self.awaited_end = FrameNumber(0);
         }
+    }
+
+    fn due_remnant(&self) -> Option<(FileNumber, Range<usize>)> {
+        self.remnants.due(self.active.map(|(file, _)| file), self.awaited_end)
+    }
+
+    /// No file has a frame below this one.
+    fn erased_end(&self) -> FrameNumber {
+        self.remnants.first_frame().unwrap_or(self.unfreed_start).min(self.unfreed_start)
+    }
+
+    pub(super) fn mark(&self, partition: TopicPartition) -> JournalMark {
+        let last = self.members.get(&partition).map(|member| &member.last);
+        JournalMark(last.or_else(|| self.former.get(&partition)).map_or(0, |last| last.next().0))
+    }
+
+    /// Has the frames below `mark` erased as soon as their logs are written back. Returns whether
+    /// they are gone. Call it again until then: a file that was reused meanwhile must be closed.
+    pub(super) fn erase_below(&mut self, mark: JournalMark) -> bool {
+        let end = FrameNumber(mark.0);
+        if end <= self.erased_end() {
+            return true;
+        }
+        self.awaited_end = self.awaited_end.max(end);
+        let active_start = self.full.back().map_or(self.unfreed_start, |full| full.end);
+        let is_awaited = |(file, _)| active_start < end || self.remnants.has_frame_below(file, end);
+        if self.active.is_some_and(is_awaited) && self.end == self.next {
+            self.close_active();
+        }
+        false
     }
 
     /// Whether a frame may take a tail of `bytes`.
@@ -342,11 +393,14 @@ impl<L> Ledger<L> {
     /// The latest result of [`checkpoint`](Self::checkpoint) is on stable storage.
     pub(super) fn checkpoint_stored(&mut self, stored: JournalCheckpoint) {
         while let Some(full) = self.full.pop_front_if(|full| full.end <= stored.start) {
-            self.remnants.add(full.file, full.bytes);
+            let first = std::mem::replace(&mut self.unfreed_start, full.end);
+            self.remnants.add(full.file, full.bytes, first);
             self.free.push(full.file);
         }
-        self.members
-            .retain(|_, member| member.last >= stored.start || member.needed_from.is_some());
+        let left = self
+            .members
+            .extract_if(.., |_, member| member.last < stored.start && member.needed_from.is_none());
+        self.former.extend(left.map(|(partition, member)| (partition, member.last)));
         self.stored = stored;
     }
 
@@ -356,6 +410,8 @@ impl<L> Ledger<L> {
             needs_checkpoint: self.is_checkpoint_due(),
             write_back_pause: self.write_back_pause(),
             has_records: self.used_files() > 0 || !self.remnants.is_empty(),
+            has_awaited_frames: self.erased_end() < self.awaited_end
+                && self.due_remnant().is_some(),
         }
     }
 

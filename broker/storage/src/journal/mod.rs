@@ -41,7 +41,7 @@ pub use files::JOURNAL_FOLDER;
 pub(crate) use files::{DAMAGED_JOURNAL_FOLDER, JournalFiles};
 pub(crate) use journal::{Journal, Withdrawal};
 pub use journal::{JournalUsage, WriteBack};
-pub use ledger::JournalWork;
+pub use ledger::{JournalMark, JournalWork};
 pub use limits::JournalLimits;
 pub use replay::RunJobs;
 pub(crate) use replay::{one_by_one, replay};

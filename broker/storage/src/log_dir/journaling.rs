@@ -30,7 +30,7 @@ use super::points::RecoveryMark;
 use crate::fs::{FileSystem, is_full};
 use crate::journal::{
     JOURNAL_CHECKPOINT_FILE, JOURNAL_FORMAT, Journal, JournalCheckpoint, JournalLimits,
-    JournalReport, JournalUsage, JournalWork, RunJobs, WriteBack, replay, scan,
+    JournalMark, JournalReport, JournalUsage, JournalWork, RunJobs, WriteBack, replay, scan,
 };
 use crate::state::checkpoint::CheckpointError;
 use crate::state::{EPOCH_FILE, FileKind, FileName};
@@ -132,6 +132,17 @@ impl LogDir {
     /// it was written, not counting its wait for the write-back.
     pub fn tick_journal(&self) {
         self.journal.tick();
+    }
+
+    /// The end of the frames that have bytes of this partition now.
+    pub fn journal_mark(&self, partition: TopicPartition) -> JournalMark {
+        self.journal.mark(partition)
+    }
+
+    /// Makes the frames below `mark` due for their erasure at any age. Returns whether they are
+    /// gone; call it again until then. Waits for a frame in flight.
+    pub fn erase_journal_below(&self, mark: JournalMark) -> bool {
+        self.journal.erase_below(mark)
     }
 
     /// Erases the old frames of one file, whose records may be deleted from their logs. Returns

@@ -31,6 +31,7 @@ mod folders;
 mod identity;
 mod journaling;
 mod last_stop;
+mod leftovers;
 mod membership;
 mod metadata_witness;
 mod moves;

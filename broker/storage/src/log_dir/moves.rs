@@ -99,7 +99,7 @@ impl LogDir {
         Ok(())
     }
 
-    fn sync_folder_or_fail(&self, folder: &Path) -> io::Result<()> {
+    pub(crate) fn sync_folder_or_fail(&self, folder: &Path) -> io::Result<()> {
         let synced = self.fs().sync_folder(folder);
         synced.inspect_err(|error| self.fail(&format!("cannot sync {}: {error}", folder.display())))
     }

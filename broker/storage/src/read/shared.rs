@@ -14,7 +14,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use arc_swap::ArcSwap;
+use arc_swap::{ArcSwap, ArcSwapOption};
+use thalweg_protocol::erasure::ErasedOffsets;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_safeguards::MutexExt;
 
@@ -47,6 +48,8 @@ pub(crate) struct LogShared {
     pub(crate) producers: SharedProducers,
     pub(crate) compaction: SharedCompaction,
     pub(crate) recovery: RecoveryFindings,
+    /// The records that no new copy of a segment may have.
+    pub(crate) erased: ArcSwapOption<ErasedOffsets>,
 
     // Work on the files that runs beside the writer.
     /// Allows one sync at a time.
@@ -86,6 +89,7 @@ impl LogShared {
             producers: SharedProducers::new(partition_dir),
             compaction: SharedCompaction::default(),
             recovery: RecoveryFindings::of_new_log(),
+            erased: ArcSwapOption::empty(),
             syncing: Mutex::new(()),
             folder_names: FolderNames::default(),
             has_changed: AtomicBool::new(false),

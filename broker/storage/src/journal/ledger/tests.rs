@@ -151,3 +151,25 @@ fn file_takes_no_frame_while_it_is_erased() {
     assert!(!ledger.work().has_records);
     assert_eq!(write(&mut ledger, [1]), Some((0, 0)));
 }
+
+#[test]
+fn awaited_frames_are_erased_without_ticks() {
+    let mut ledger = ledger(4, 10);
+    for log in [1, 2, 1] {
+        write(&mut ledger, [log]);
+    }
+    let mark = ledger.mark(partition(1));
+    assert!(ledger.erase_below(ledger.mark(partition(9))));
+    for log in [1, 2] {
+        assert!(!ledger.erase_below(mark) && ledger.begin_erasure().is_none());
+        sync(&mut ledger, log);
+        store(&mut ledger);
+    }
+    assert_eq!(ledger.mark(partition(1)), mark, "a former member keeps its mark");
+    while let Some((_, bytes)) = ledger.begin_erasure() {
+        assert!(!ledger.erase_below(mark));
+        ledger.end_erasure(Some(bytes));
+    }
+    assert!(ledger.erase_below(mark));
+    ledger.check_invariants().unwrap();
+}
