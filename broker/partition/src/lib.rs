@@ -48,6 +48,7 @@ pub use disk::preparer::{Preparer, PreparerWorker, SteppedPreparer};
 pub use disk::shares::{DiskShares, TopicShare};
 pub use driver::changes::Changes;
 pub use driver::decompressor::{Decompressor, DecompressorWorker};
+pub use driver::erasure_state::{ErasureState, ExplainedWait};
 pub use driver::gathering::Gathering;
 pub use driver::mirror::{AcceptedMirrored, MirrorEnds, MirroredAppend};
 pub use driver::naming::Naming;

@@ -59,6 +59,8 @@ pub struct LogFacts {
     pub is_mirror: bool,
     /// Whether a merge is about to carry the queue's state over, so that no job may be delivered.
     pub is_held: bool,
+    /// Changes when records were erased, which earlier reads may still have.
+    pub erasures: u64,
 }
 
 /// The limits of one queue partition. The broker's [`Memory`](crate::Memory) may lower them.

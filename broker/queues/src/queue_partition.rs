@@ -22,6 +22,7 @@ use thalweg_protocol::codec::DecodeError;
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 use thalweg_runtime::Monotonic;
+use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_safeguards::invariant;
 use thalweg_safeguards::invariants::Violation;
 
@@ -73,6 +74,10 @@ pub(crate) struct QueuePartition {
     cache: BatchCache,
     ahead: ReadAhead,
     reading: Option<(Purpose, Read)>,
+    /// Whether records were erased since the read in flight has begun.
+    is_read_outdated: bool,
+    /// The [`LogFacts::erasures`] from before all reads in `cache` and `ahead`.
+    erasures: u64,
     /// The last failed read, and the time of the next read.
     read_failure: Option<(ApiError, Monotonic)>,
     /// The time of the next read from the store, if the last such read has missed or failed.
@@ -215,6 +220,8 @@ impl QueuePartition {
             random: fastrand::Rng::with_seed(seed),
             scan: ScanState { touched_end: scan.touched_end.min(end), ..scan },
             cache: BatchCache::default(),
+            is_read_outdated: false,
+            erasures: log.erasures,
             ahead: ReadAhead::NONE,
             reading: None,
             read_failure: None,
@@ -248,6 +255,7 @@ impl QueuePartition {
     pub(crate) fn update(&mut self, log: LogFacts, context: &QueueContext<'_>) {
         self.log = log;
         self.needs.renew();
+        self.follow_erasures();
         self.follow_settings(context);
         self.follow_clock(context);
         self.expire_locks(context);
@@ -268,6 +276,19 @@ impl QueuePartition {
         }
         self.settle(context);
         self.look_ahead(context);
+    }
+
+    /// Drops all batches that were read before an erasure. A job whose record is gone counts as
+    /// finished once a read has missed it.
+    fn follow_erasures(&mut self) {
+        if planted(Defect::KeepErasedJobs) {
+            return;
+        }
+        if std::mem::replace(&mut self.erasures, self.log.erasures) != self.log.erasures {
+            self.cache = BatchCache::default();
+            self.ahead = ReadAhead::NONE;
+            self.is_read_outdated = self.reading.is_some();
+        }
     }
 
     /// After a change of the order or the isolation, scans the records again that no worker has

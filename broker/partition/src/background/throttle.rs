@@ -53,7 +53,7 @@ impl Throttle {
     }
 
     /// Counts bytes that were read or written, and returns the pause that the caller owes.
-    pub(super) fn spend(&self, bytes: u64, now: Monotonic) -> Duration {
+    pub fn spend(&self, bytes: u64, now: Monotonic) -> Duration {
         let nanos = bytes.saturating_mul(1_000_000_000) / self.bytes_per_second().max(1);
         let earliest = Monotonic::new(now.get().saturating_sub(CREDIT_MAX));
         let mut paid_at = self.paid_at.locked();

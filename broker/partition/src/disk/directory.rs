@@ -10,7 +10,7 @@ use thalweg_metrics::{DirectoryMetrics, DirectoryState, amount};
 use thalweg_protocol::{ErrorCode, TopicId};
 use thalweg_runtime::log_rate_limiter::LogRateLimiter;
 use thalweg_runtime::{Clock, Operations, RunningOperation};
-use thalweg_storage::{DirState, JournalLimits, LogDir, WritePriority};
+use thalweg_storage::{DirState, JournalLimits, JournalMark, LogDir, WritePriority};
 
 use super::flusher::{Flusher, SteppedFlusher};
 use super::forecast::{Forecast, RecentGrowth};
@@ -126,6 +126,15 @@ impl Directory {
     /// Lets the flusher use a journal with these limits.
     pub fn allow_journal(&self, limits: JournalLimits) {
         self.flusher.allow_journal(&self.dir, limits);
+    }
+
+    /// See [`LogDir::erase_journal_below`].
+    pub fn erase_journal_below(&self, mark: JournalMark) -> bool {
+        let is_erased = self.dir.erase_journal_below(mark);
+        if !is_erased {
+            self.flusher.check_journal(&self.dir);
+        }
+        is_erased
     }
 
     /// The preparer, which preallocates blocks and creates segments for its logs.

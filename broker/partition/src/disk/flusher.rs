@@ -97,6 +97,11 @@ impl Flusher {
         self.shared.write_back.check(dir);
     }
 
+    /// Wakes the write-back if the journal of `dir` has new work.
+    pub(crate) fn check_journal(&self, dir: &LogDir) {
+        self.shared.write_back.check(dir);
+    }
+
     /// How long ago a running round last finished a sync, in the lane where this is longer.
     pub(crate) fn hangs_for(&self, now: Monotonic) -> Duration {
         let [urgent, background] =

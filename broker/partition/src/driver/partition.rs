@@ -14,12 +14,14 @@
 //! | `replication` | taking a role, and both sides of a follower's fetch |
 //! | `cleanup` | removing records: on request, by retention, and by compaction |
 //! | `damage` | serving with damaged records, and repairing them |
+//! | `erasure` | removing single records for good |
 //! | `truncation` | truncating many followers together |
 //! | `log_lock` | the guard of the locked log |
 
 pub(crate) mod append;
 pub(crate) mod cleanup;
 mod damage;
+mod erasure;
 mod log_lock;
 pub(crate) mod read;
 mod replication;
@@ -42,6 +44,7 @@ use thalweg_storage::object::PendingMarker;
 use thalweg_storage::{Head, Log, LogDir, LogError, LogReader, ResumedSequences, Urgency};
 
 use self::log_lock::LockedLog;
+use super::erasure_state::ErasureState;
 use super::mirror::PublishedMirrorState;
 use super::naming::Naming;
 use super::published::{PublishedHead, PublishedRole};
@@ -122,6 +125,7 @@ pub struct Partition {
     resumed_sequences: Mutex<ResumedSequences>,
     gap_grace: Mutex<GapGrace>,
     repair_state: RepairState,
+    erasure: ErasureState,
     /// Written by effects of `replica`, read without a lock.
     high_watermark: AtomicI64,
     /// The epoch of the last unclean election, as of the last leadership of this replica.
@@ -175,6 +179,7 @@ impl Partition {
             resumed_sequences: Mutex::default(),
             gap_grace: Mutex::default(),
             repair_state,
+            erasure: ErasureState::default(),
             high_watermark: AtomicI64::new(high_watermark.get()),
             unclean_epoch: AtomicI32::new(LeaderEpoch::UNCHECKED.get()),
             held_bytes: AtomicU64::new(0),

@@ -255,6 +255,9 @@ impl QueuePartition {
 
     pub(crate) fn on_read(&mut self, result: Result<Chunk, ApiError>, context: &QueueContext<'_>) {
         let Some((purpose, Read { from, isolation, .. })) = self.reading.take() else { return };
+        if std::mem::take(&mut self.is_read_outdated) {
+            return;
+        }
         if (self.log.log_start..self.log.local_start).contains(&from) {
             let is_late = |error: &ApiError| {
                 matches!(error.code, ErrorCode::TimedOut | ErrorCode::StorageOffline)

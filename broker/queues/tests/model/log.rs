@@ -37,6 +37,7 @@ pub struct ModelQueueLog {
     /// Reads from the offsets below it find damage.
     pub damaged_end: i64,
     pub is_mirror: bool,
+    erasures: u64,
     batches: Vec<Batch>,
 }
 
@@ -56,6 +57,7 @@ impl ModelQueueLog {
             store_error: None,
             damaged_end: 0,
             is_mirror: false,
+            erasures: 0,
             batches: Vec::new(),
         }
     }
@@ -103,6 +105,11 @@ impl ModelQueueLog {
         }
     }
 
+    pub fn erase_batch(&mut self, index: usize) {
+        self.batches[index].bytes = None;
+        self.erasures += 1;
+    }
+
     pub fn lose_tail(&mut self, batches: usize) {
         for _ in 0..batches {
             self.batches.pop_if(|batch| batch.base >= self.start.max(self.local_start));
@@ -143,6 +150,7 @@ impl Logs for ModelQueueLog {
             log_end: Offset::new(self.end()),
             is_mirror: self.is_mirror,
             is_held: false,
+            erasures: self.erasures,
         })
     }
 

@@ -1,6 +1,9 @@
 //! Fixed histories, in which records are acquired for responses that are never sent.
 
+use thalweg_harness::assert_caught;
+use thalweg_protocol::native::Verdict;
 use thalweg_queues::QueueMemberId;
+use thalweg_safeguards::defects::Defect;
 
 use crate::driver::{LOCK, ModelQueueScript, TIMEOUT};
 use crate::shard::AT;
@@ -77,4 +80,21 @@ fn dropped_response_spends_no_attempt() {
         script.queue.on_unsent(AT, &script.deliveries.pop().unwrap());
     }
     assert_one_first_attempt(script);
+}
+
+#[test]
+fn erased_job_is_not_delivered_unless_defective() {
+    assert_caught(&[(Defect::KeepErasedJobs, "an erased job")], |_| {
+        let mut script = with_one_record();
+        script.settings.attempts_max = 5;
+        script.append(1);
+        script.append(1);
+        let receipts = script.take(1, BYTES);
+        assert!(script.decide(&receipts, Verdict::Release));
+        script.wait(LOCK);
+        // One job is released, and one is only read ahead.
+        script.log.erase_batch(0);
+        script.log.erase_batch(1);
+        assert_eq!(script.work(), [2], "an erased job is delivered");
+    });
 }

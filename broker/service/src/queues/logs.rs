@@ -52,6 +52,7 @@ impl Logs for LedLogs<'_> {
                 log_end,
                 is_mirror: topic.is_some_and(|topic| topic.is_mirror()),
                 is_held: partition.hold().is_some(),
+                erasures: partition.erasure().changes(),
             })
         };
         let facts = self.table.ask(topic_partition, facts).map_err(|error| api_error(&error))?;

@@ -44,7 +44,8 @@ impl WriteBackAlarm {
         let pause = |work: JournalWork| work.write_back_pause.unwrap_or(Duration::MAX);
         let is_new = (work.needs_maintenance && !state.known.needs_maintenance)
             || (work.needs_checkpoint && !state.known.needs_checkpoint)
-            || (work.has_records && !state.known.has_records);
+            || (work.has_records && !state.known.has_records)
+            || (work.has_awaited_frames && !state.known.has_awaited_frames);
         if is_new || pause(work) < pause(state.known) / 2 {
             state.known = work;
             self.wake.notify_one();
@@ -110,7 +111,8 @@ impl WriteBackSchedule {
 
     fn next_due(&mut self, work: JournalWork, now: Monotonic) -> Option<Monotonic> {
         let maintenance = work.needs_maintenance.then_some(*self.maintenance_not_before(work));
-        let erasure = if self.is_erasing { Some(now) } else { self.tick_due(work, now) };
+        let is_due = self.is_erasing || work.has_awaited_frames;
+        let erasure = if is_due { Some(now) } else { self.tick_due(work, now) };
         self.write_back_due(work, now).into_iter().chain(maintenance).chain(erasure).min()
     }
 
@@ -121,6 +123,7 @@ impl WriteBackSchedule {
             self.next_tick = Some(now.plus(TICK));
             self.is_erasing = true;
         }
+        self.is_erasing |= dir.journal_work().has_awaited_frames;
         // One file at a time, so that urgent write-backs do not wait.
         if self.is_erasing && !dir.erase_old_frames() {
             self.is_erasing = false;

@@ -651,13 +651,14 @@ impl Partition {
         Ok(Some(found.map_or((wanted, log_end), |found| (found.epoch, found.end))))
     }
 
-    /// `readable_end`, which is the high watermark or the last stable offset, without the markers
-    /// and aborted records just below it. A group that has committed this offset has read all
-    /// records below `readable_end`. May block on the disk, but only in a log with transactions.
+    /// `readable_end`, which is the high watermark or the last stable offset, without the markers,
+    /// aborted records and emptied batches just below it. A group that has committed this offset
+    /// has read all records below `readable_end`. May block on the disk, but only in a log with
+    /// transactions or erasures.
     pub fn records_end(&self, readable_end: Offset) -> Offset {
         let local_start = self.reader.local_start();
         let high_watermark = self.high_watermark();
-        if !self.reader.may_have_markers() {
+        if !self.may_end_without_records() {
             return readable_end;
         }
         end_of_records(&self.reader, local_start..readable_end, high_watermark)

@@ -322,7 +322,7 @@ fn position_in(
     // records do not count. Finding them reads the log, which a group at or beyond that end does
     // not need.
     let mut records_end = |end: Offset| {
-        if next >= end || !partition.reader().may_have_markers() {
+        if next >= end || !partition.may_end_without_records() {
             return end;
         }
         let find = || remote_reads::records_end(cache, partition, end);
