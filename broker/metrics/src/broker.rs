@@ -15,6 +15,7 @@ use crate::compaction::{CompactionMetrics, LogGauges};
 use crate::connections::ConnectionMetrics;
 use crate::coordinator::{CoordinatorMetrics, QueueMetrics, TransactionMetrics};
 use crate::directories::{DirectoryMetrics, JournalMetrics, RecoveryMetrics, SyncMetrics};
+use crate::erasure::ErasureMetrics;
 use crate::groups::{GroupMetrics, GroupSeries};
 use crate::process::{self, ProcessMetrics};
 use crate::queue::QueueGauges;
@@ -55,6 +56,7 @@ pub static ALL: LazyLock<Vec<&'static Metric>> = LazyLock::new(|| {
         CompactionMetrics::METRICS,
         LogGauges::METRICS,
         SearchMetrics::METRICS,
+        ErasureMetrics::METRICS,
         SchemaMetrics::METRICS,
         StoreRequestMetrics::METRICS,
         StoreMetrics::METRICS,
@@ -83,6 +85,7 @@ pub struct Metrics {
     pub compaction: Arc<CompactionMetrics>,
     pub schemas: Arc<SchemaMetrics>,
     pub search: Arc<SearchMetrics>,
+    pub erasure: Arc<ErasureMetrics>,
     pub store: StoreMetrics,
     pub tiering: Arc<TieringMetrics>,
     pub replication: Arc<ReplicationMetrics>,
@@ -165,6 +168,7 @@ impl Metrics {
             compaction: Arc::new(CompactionMetrics::new(&registry, config.partition_series_max)),
             schemas: Arc::new(SchemaMetrics::register(&registry, &[])),
             search: Arc::new(SearchMetrics::register(&registry, &[])),
+            erasure: Arc::new(ErasureMetrics::register(&registry, &[])),
             store: StoreMetrics::new(&registry),
             tiering: Arc::new(TieringMetrics::register(&registry, &[])),
             replication: Arc::new(ReplicationMetrics::new(&registry)),

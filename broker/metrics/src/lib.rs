@@ -21,6 +21,7 @@ mod compaction;
 mod connections;
 mod coordinator;
 mod directories;
+mod erasure;
 mod groups;
 mod process;
 mod queue;
@@ -42,6 +43,7 @@ pub use coordinator::{CoordinatorMetrics, QueueMetrics, TransactionMetrics};
 pub use directories::{
     DirectoryMetrics, DirectoryState, JournalMetrics, RecoveryMetrics, SyncMetrics,
 };
+pub use erasure::ErasureMetrics;
 pub use groups::{GROUP_STATES, GroupSeries, GroupShown, GroupUpdate, LagShown};
 pub use replication::{BalanceMetrics, LagMetrics, ReplicationMetrics};
 pub use requests::{HttpMetrics, Phase, RequestMetrics};

@@ -238,6 +238,10 @@ kinds! {
     /// The last compaction of some logs has failed.
     CompactionFails = "compaction-fails", Warning, ["ThalwegCompactionFailing"],
         "`thalweg topic compact TOPIC --status` says why";
+    /// An erasure of records was ordered more than an hour ago, and a copy has not confirmed it.
+    ErasureWaits = "erasure-waits", Warning, ["ThalwegErasureWaits"],
+        "the entry names the cause: start the broker, free space, or let the move or the repair end; if no replica \
+         has the damaged records, `thalweg topic delete-records` must pass them";
 
     // coordinators
     /// A partition of `__consumer_offsets` cannot be loaded, so its groups and transactions wait.

@@ -121,6 +121,7 @@ pub struct Broker {
     pub(super) workers: DirectoryWorkers,
     pub(super) decompressor: Option<DecompressorWorker>,
     pub(super) compactor: Option<Compactor>,
+    pub(super) eraser: Option<JoinHandle<()>>,
     pub(super) data: Option<Runtime>,
     pub(super) coordinator: Option<Runtime>,
     pub(super) control: Option<Runtime>,
@@ -224,6 +225,7 @@ impl Broker {
         let scrub = parts.scrub(regulator.throttles())?;
         let key_indexer = parts.index_keys(regulator.throttles())?;
         let compactor = parts.compact(regulator.throttles())?;
+        let eraser = parts.erase(regulator.throttles())?;
         let (decompressor, decompressor_worker) =
             Decompressor::start(&parts.threads).map_err(StartError::Thread)?;
         let checker = parts.checker(&lease);
@@ -263,6 +265,7 @@ impl Broker {
             workers,
             decompressor: Some(decompressor_worker),
             compactor: Some(compactor),
+            eraser: Some(eraser),
             data: Some(listening.data),
             coordinator: Some(listening.coordinator),
             control: Some(listening.control),

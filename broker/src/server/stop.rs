@@ -168,9 +168,9 @@ impl Broker {
     }
 
     fn join_threads(&mut self) {
-        if let Some(assignment) = self.assignment.take() {
+        for thread in self.assignment.take().into_iter().chain(self.eraser.take()) {
             // A panic of the thread was counted and logged already.
-            drop(assignment.join());
+            drop(thread.join());
         }
         if let Some(decompressor) = self.decompressor.take() {
             decompressor.stop();

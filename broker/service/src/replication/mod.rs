@@ -17,7 +17,8 @@
 //! - `folders` (`assignment/job.rs`): Runs one job at a time, which removes, opens and creates up
 //!   to 512 logs each. Without such work, it removes the files of deleted folders.
 //!
-//! A third thread copies replicas between this broker's disks (`disks/`).
+//! A third thread copies replicas between this broker's disks (`disks/`), and a fourth erases
+//! records (`eraser.rs`).
 //!
 //! A replica that has left and come back gets its new log only after its old log is removed.
 //! Partitions with low numbers are created first, so a small new topic does not wait for the rest
@@ -34,6 +35,7 @@ mod backoff;
 mod catch_up_rate;
 mod disks;
 mod driver;
+mod eraser;
 mod fetch_lane;
 mod fetch_state;
 mod fetcher;
@@ -70,6 +72,7 @@ pub use disks::{
     DiskDrain, DiskMoveProgress, DiskMoveReason, DiskMoveRefusal, DiskMover, DiskMoves, ReadyCopy,
 };
 pub use driver::{AssignmentDriver, FolderThread, ReplicationOptions};
+pub use eraser::{Eraser, ErasureRound};
 pub use fetch_lane::FetchLane;
 pub use fetch_state::{FetchOptions, FetchState, FollowerLag, FollowerStep, FollowerStepError};
 pub use footprints::{TopicFootprint, measure_footprints};

@@ -295,6 +295,7 @@ fn general(code: ErrorCode) -> kafka::ErrorCode {
         | ErrorCode::NotMirror
         | ErrorCode::UnexpectedEnd
         | ErrorCode::OffsetConflict
+        | ErrorCode::TooManyErasures
         | ErrorCode::ChecksUnfinished => kafka::ErrorCode::INVALID_REQUEST,
         ErrorCode::UnsupportedVersion => kafka::ErrorCode::UNSUPPORTED_VERSION,
         ErrorCode::AuthenticationFailed | ErrorCode::AuthenticationRequired => {

@@ -6,6 +6,7 @@
 mod access;
 mod by_topic;
 mod cluster;
+mod erasure;
 mod find;
 mod frames;
 mod groups;

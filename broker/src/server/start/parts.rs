@@ -22,8 +22,8 @@ use thalweg_service::api::{ClientTable, Pacer, SearchPool, Services};
 use thalweg_service::coordinator::{Coordinator, CoordinatorOptions, SchemaRegistry};
 use thalweg_service::queues::{QueueOptions, Queues};
 use thalweg_service::replication::{
-    AfterRestart, AssignmentDriver, DiskMover, DiskMoves, FolderThread, LeaderSessions, Purger,
-    ReplicationOptions, Witnesses,
+    AfterRestart, AssignmentDriver, DiskMover, DiskMoves, Eraser, FolderThread, LeaderSessions,
+    Purger, ReplicationOptions, Witnesses,
 };
 use thalweg_tiering::Cache;
 
@@ -251,6 +251,19 @@ impl BrokerParts {
         let metrics = Arc::clone(&self.listening.metrics.compaction);
         Compactor::start(options, throttle, table, clock, metrics, &self.threads)
             .map_err(StartError::Thread)
+    }
+
+    /// Starts the thread that erases records. It shares the rate of compaction.
+    pub(super) fn erase(&self, throttles: &Throttles) -> Result<JoinHandle<()>, StartError> {
+        let Listening { clock, metrics, data, stop, .. } = &self.listening;
+        let eraser =
+            Eraser::new(Arc::clone(&self.table), Arc::clone(clock), Arc::clone(&metrics.erasure));
+        let metadata = self.membership.metadata.clone();
+        let throttle = Arc::clone(&throttles.compaction);
+        let runtime = data.handle().clone();
+        let stop = stop.clone();
+        let run = move || eraser.run(&metadata, &throttle, &runtime, &stop);
+        self.threads.spawn_thread("erasure", run).map_err(StartError::Thread)
     }
 
     /// Starts the coordinator of the groups and transactions whose shards this broker leads.

@@ -1,6 +1,8 @@
 //! The details that only `thalweg cluster status` shows: where the replicas of leaderless
 //! partitions are, and stray folders.
 
+use std::path::Path;
+
 use thalweg_client::{BrokerId, ClusterOverview, DescribedTopic};
 
 use crate::broker_state::BrokerState;
@@ -48,7 +50,10 @@ pub async fn stray_note(overview: &ClusterOverview) -> Option<String> {
         return None;
     }
     let found = overview.admin.stray_replicas().await.ok()?;
-    let sizes = found.into_iter().filter_map(|(_, strays)| strays).flatten().map(|it| it.bytes);
+    let strays = found.into_iter().filter_map(|(_, strays)| strays).flatten();
+    // Each crash may leave a `.cut` file, which needs no attention.
+    let is_folder = |path: &str| Path::new(path).extension().is_some_and(|it| it == "stray");
+    let sizes = strays.filter(|it| is_folder(&it.path)).map(|it| it.bytes);
     describe_strays(&sizes.collect::<Vec<_>>())
 }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use thalweg_cluster::{DiskUsage, Image, OwnProblem, StopsInForce};
 use thalweg_partition::{Directory, Partition, PartitionTable};
 use thalweg_problems::{ProblemKind, Readiness};
-use thalweg_protocol::native::SCHEMAS_TOPIC;
+use thalweg_protocol::native::{DescribedCopy, ErasureWait, SCHEMAS_TOPIC};
 use thalweg_protocol::text::printable;
 use thalweg_protocol::{BrokerId, TopicPartition};
 use thalweg_safeguards::MutexExt;
@@ -17,6 +17,7 @@ use thalweg_storage::LastStop;
 
 use crate::api::Services;
 use crate::api::clients::{NotedRefusal, RefusalKind, lasting_refusals};
+use crate::api::logs::describe_erasures::awaited_copies;
 use crate::api::registry::is_led_here;
 use crate::coordinator::HoldReport;
 use crate::replication::{disk_usage, leaders_without_log, lost_replicas, usable_bytes};
@@ -24,6 +25,9 @@ use crate::tiering::{Losses, led_partitions};
 
 /// The most topics and groups whose refused clients are named. The list of clients has the others.
 const REFUSED_RESOURCES_MAX: usize = 5;
+
+/// The age from which an order of erasure is a problem.
+const ERASURE_AGE_MS_MAX: i64 = 60 * 60 * 1000;
 
 const LOST_SCHEMAS_REMEDY: &str =
     "import any missing schemas again with their ids; the registry works, and this entry stays";
@@ -50,6 +54,7 @@ pub fn own_problems(services: &Services) -> Vec<OwnProblem> {
     problems.extend(damaged_journals(&image, table));
     problems.extend(registry(services, &image));
     problems.extend(compaction(services));
+    problems.extend(old_erasures(services, &image));
     if let Some(holds) = table.queue_holds().and_then(|holds| holds.newest()) {
         problems.extend(HoldReport::of(&holds, table, &image).problems(me));
     }
@@ -184,6 +189,29 @@ fn refused_clients(services: &Services, image: &Image) -> Vec<OwnProblem> {
     let stopped = lasting(RefusalKind::NoSpace).into_iter().filter_map(of_stop);
     problems.extend(stopped.take(REFUSED_RESOURCES_MAX));
     problems
+}
+
+/// A broker reports its own replicas. A leader also reports the store, and the brokers that are
+/// down.
+fn old_erasures(services: &Services, image: &Image) -> Option<OwnProblem> {
+    let table = &*services.table;
+    let me = table.me();
+    let now = services.clock.stamp();
+    let orders = image.erasures().orders();
+    let old = orders.filter(|(_, order)| now.since(order.ordered) > ERASURE_AGE_MS_MAX);
+    let waiting = old.filter_map(|(topic_partition, _)| {
+        let leads = image.partition(topic_partition)?.leader == me;
+        let is_known = |copy: &DescribedCopy| copy.wait != ErasureWait::Unknown;
+        let mut copies = awaited_copies(image, table, topic_partition).into_iter();
+        Some((topic_partition, copies.find(|it| it.broker == me || (leads && is_known(it)))?))
+    });
+    let (partitions, copies): (Vec<_>, Vec<_>) = waiting.unzip();
+    let DescribedCopy { broker, wait, detail } = copies.first()?;
+    let copy =
+        if *broker == BrokerId::NONE { "the store".to_owned() } else { format!("broker {broker}") };
+    let summary = format!("an erasure has waited for more than an hour, now for {copy}");
+    let cause = if detail.is_empty() { wait.name() } else { &format!("{}: {detail}", wait.name()) };
+    Some(OwnProblem::new(ProblemKind::ErasureWaits, summary, cause).with_partitions(partitions))
 }
 
 fn offline_replicas(image: &Image, table: &PartitionTable) -> Option<OwnProblem> {

@@ -1,14 +1,18 @@
 //! Lists and removes folders that were set aside because the metadata did not contain their
-//! partitions.
+//! partitions, and the bytes that a start has kept for administrators.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use thalweg_protocol::native::{StrayReplica, StrayReplicasRequest, StrayReplicasResponse};
+use thalweg_protocol::native::LeftoverKind::{self, DamagedJournal, StrayFolder, TruncatedTail};
+use thalweg_protocol::native::{
+    StrayId, StrayReplica, StrayReplicasRequest, StrayReplicasResponse,
+};
 use thalweg_protocol::{ErrorCode, TopicPartition};
 use thalweg_storage::{LogDir, METADATA_FILE, PartitionMetadata};
 
 use crate::api::audit::{AuditedChanges, AuditedEffect, Intent};
 use crate::api::in_pool::answer_all;
+use crate::api::logs::describe_erasures::WHOLE_DIRECTORY;
 use crate::api::native_fields::split;
 use crate::api::{Authorized, Call, Checked, Failure, Guard, Operation, Resource, Started};
 
@@ -25,34 +29,25 @@ impl Call for StrayReplicasRequest {
         // `usize::MAX` items always run in the read pool, which may wait for the disk.
         answer_all(services, usize::MAX, move |services| {
             let mut replicas = Vec::new();
-            for directory in services.table.directories() {
-                let dir = directory.dir();
-                // The description of the cluster reports directories that cannot be read.
-                let found = dir.folders().unwrap_or_default();
-                for (topic_partition, path) in found.strays {
-                    let TopicPartition { topic, partition } = topic_partition;
-                    let name = topic_name(dir, &path);
-                    let bytes = size(dir, &path);
-                    let is_named = self
-                        .remove
-                        .iter()
-                        .any(|named| (named.topic, named.partition) == (topic, partition));
+            for dir in services.table.directories().iter().map(|directory| directory.dir()) {
+                for stray in strays_of(dir) {
+                    let TopicPartition { topic, partition } = stray.topic_partition;
+                    let is_named = self.remove.contains(&StrayId { topic, partition });
                     let (removed, error) =
-                        split(if is_named { remove(dir, topic_partition) } else { Ok(false) });
+                        split(if is_named { remove(dir, &stray) } else { Ok(false) });
+                    let path = stray.path.display().to_string();
                     if removed == Some(true) {
-                        let intent = Intent::on_cluster(format!(
-                            "remove the stray folder {}",
-                            path.display()
-                        ));
+                        let what = if stray.kind == TruncatedTail { "file" } else { "folder" };
+                        let intent = Intent::on_cluster(format!("remove the stray {what} {path}"));
                         AuditedChanges::begin(&context, false, [intent])
                             .conclude([AuditedEffect::Stored]);
                     }
                     replicas.push(StrayReplica {
                         topic,
                         partition,
-                        name,
-                        path: path.display().to_string(),
-                        bytes,
+                        name: stray.name,
+                        path,
+                        bytes: stray.bytes,
                         removed: removed.unwrap_or(false),
                         error,
                     });
@@ -63,6 +58,35 @@ impl Call for StrayReplicasRequest {
     }
 }
 
+struct Stray {
+    kind: LeftoverKind,
+    topic_partition: TopicPartition,
+    name: String,
+    path: PathBuf,
+    bytes: u64,
+}
+
+fn strays_of(dir: &LogDir) -> Vec<Stray> {
+    // The description of the cluster reports directories that cannot be read.
+    let found = dir.folders().unwrap_or_default();
+    let folder = |kind, topic_partition, path: PathBuf| {
+        let files = dir.fs().list(&path).unwrap_or_default();
+        let bytes = files.iter().map(|file| size(dir, file)).sum();
+        Stray { kind, topic_partition, name: topic_name(dir, &path), path, bytes }
+    };
+    let mut strays: Vec<_> =
+        found.strays.into_iter().map(|(id, path)| folder(StrayFolder, id, path)).collect();
+    for (topic_partition, in_use) in found.partitions {
+        for path in dir.truncated_tails(topic_partition).unwrap_or_default() {
+            let name = topic_name(dir, &in_use);
+            let bytes = size(dir, &path);
+            strays.push(Stray { kind: TruncatedTail, topic_partition, name, path, bytes });
+        }
+    }
+    strays.extend(dir.damaged_journal().map(|path| folder(DamagedJournal, WHOLE_DIRECTORY, path)));
+    strays
+}
+
 /// The topic's name, or an empty string if the file does not contain it.
 fn topic_name(dir: &LogDir, folder: &Path) -> String {
     let file = dir.fs().read_small(&folder.join(METADATA_FILE), PartitionMetadata::BYTES_MAX);
@@ -70,12 +94,16 @@ fn topic_name(dir: &LogDir, folder: &Path) -> String {
     metadata.map_or_default(|metadata| metadata.name)
 }
 
-fn size(dir: &LogDir, folder: &Path) -> u64 {
-    let files = dir.fs().list(folder).unwrap_or_default();
-    files.iter().filter_map(|file| dir.fs().open(file).ok()?.length().ok()).sum()
+fn size(dir: &LogDir, file: &Path) -> u64 {
+    dir.fs().open(file).and_then(|file| file.length()).unwrap_or(0)
 }
 
-fn remove(dir: &LogDir, topic_partition: TopicPartition) -> Result<bool, Failure> {
-    dir.remove_stray(topic_partition)
-        .map_err(|error| Failure::new(ErrorCode::StorageOffline, error.to_string()))
+fn remove(dir: &LogDir, stray: &Stray) -> Result<bool, Failure> {
+    let removed = if stray.kind == StrayFolder {
+        dir.remove_stray(stray.topic_partition).map_err(|error| error.to_string())
+    } else {
+        let failed = |error| format!("cannot remove {}: {error}", stray.path.display());
+        dir.remove_kept(&stray.path).map(|()| true).map_err(failed)
+    };
+    removed.map_err(|message| Failure::new(ErrorCode::StorageOffline, message))
 }

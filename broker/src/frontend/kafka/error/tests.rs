@@ -71,6 +71,7 @@ const NEVER_IN_FETCH: &[ErrorCode] = &[
     ErrorCode::UnexpectedEnd,
     ErrorCode::OffsetConflict,
     ErrorCode::ChecksUnfinished,
+    ErrorCode::TooManyErasures,
     ErrorCode::AuthenticationRequired,
     ErrorCode::TlsRequired,
     ErrorCode::TooManyConnections,
