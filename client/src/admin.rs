@@ -7,6 +7,7 @@ mod cluster;
 mod copied_offsets;
 mod disk_moves;
 mod disks;
+mod erasure;
 mod group_details;
 mod group_lag;
 mod group_progress;
@@ -50,6 +51,9 @@ pub use cluster::{LeaderChoice, OfflineReplica};
 pub use copied_offsets::CopiedOffset;
 pub use disk_moves::{DiskDrain, DiskMove, DiskMoves};
 pub use disks::{DiskContent, TopicSpace};
+pub use erasure::{
+    AwaitedCopy, ErasureRange, ErasureStatus, Leftover, OpenErasure, PartitionErasure,
+};
 pub use group_details::{GroupDetails, QueuePartition};
 pub use group_lag::StableEnd;
 pub use group_progress::{GroupProgress, PartitionProgress};

@@ -103,12 +103,13 @@ pub use thalweg_protocol::native::{
     DescribedConfig, DescribedCredential, DescribedDirectory, DescribedDrain, DescribedGroup,
     DescribedMember, DescribedMove, DescribedOffset, DescribedPartition, DescribedTopic,
     DescribedTopicOffsets, DescribedTransaction, DescribedUser, DescribedVoter, Elected, EpochEnd,
-    ExplainAccessResponse as AccessDecision, Finding, FollowerProgress, GroupCoordinator,
-    GroupKind, GroupState, GroupSubscription, LastCopy, ListedGroup, ListenerSecurity,
-    MissingShard, MovedPartition, OffsetQuery, RebuildReplicasResponse as Rebuild,
-    RemoveBrokerResponse as BrokerRemoval, ReplicaMove, ReplicatedPartition, ReplicatedTopic,
-    ReplicationFactor, SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId,
-    StrayReplica, TransactionState, TransactionTopic, UpgradeClusterResponse as ClusterUpgrade,
+    ErasureWait, ExplainAccessResponse as AccessDecision, Finding, FollowerProgress,
+    GroupCoordinator, GroupKind, GroupState, GroupSubscription, LastCopy, LeftoverKind,
+    ListedGroup, ListenerSecurity, MissingShard, MovedPartition, OffsetQuery,
+    RebuildReplicasResponse as Rebuild, RemoveBrokerResponse as BrokerRemoval, ReplicaMove,
+    ReplicatedPartition, ReplicatedTopic, ReplicationFactor,
+    SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId, StrayReplica,
+    TransactionState, TransactionTopic, UpgradeClusterResponse as ClusterUpgrade,
     VotersResponse as Voters,
 };
 pub use thalweg_protocol::{
@@ -129,6 +130,9 @@ pub use admin::{
     RemoteDamage, RemoteStatus, RemoteSweep, RemoteVerification, ReplacedOffsets, ResetTo,
     RestoreTopic, RotatedPassword, StableEnd, StoredBatches, StoredCatalog, StoredCatalogs,
     TopicLimits, TopicListing, TransactionListing, TrashedTopic, UnfinishedJob, VoterChoice,
+};
+pub use admin::{
+    AwaitedCopy, ErasureRange, ErasureStatus, Leftover, OpenErasure, PartitionErasure,
 };
 pub use admin::{BrokerDiagnostics, DiskContent, TopicSpace};
 pub use admin::{ClientListing, ClientQuery, ClientRefusal, ClientUsage, ListedClient};
