@@ -9,6 +9,7 @@ use bytes::Bytes;
 use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader};
 use thalweg_protocol::{AbortedTransaction, Isolation, Offset, TimestampMs};
 
+use super::thinning::Thinning;
 use super::trailer::{BlockEntry, Trailer};
 use crate::error::ReadError;
 use crate::producer::{Abort, UnknownOutcome};
@@ -151,6 +152,12 @@ impl Block {
             }
         }
         Ok(best)
+    }
+
+    /// Whether it has a record that `thinning` names, or such a record cannot be ruled out.
+    /// Decompresses.
+    pub fn needs(&self, thinning: &Thinning) -> bool {
+        !matches!(thinning.apply_to_all(&self.bytes), Ok(None))
     }
 
     /// The headers of the batches from the batch that contains `from` on.

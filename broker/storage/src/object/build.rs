@@ -10,6 +10,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader, Scratch};
+use thalweg_protocol::erasure::BatchThinner;
 use thalweg_protocol::{LeaderEpoch, Offset, TimeRange, TimestampMs, TopicPartition};
 
 use super::keys::ObjectKeys;
@@ -17,6 +18,7 @@ use super::list::ObjectList;
 use super::name::ObjectName;
 use super::pending::Unmarked;
 use super::reference::ObjectRef;
+use super::thinning::Thinning;
 use super::trailer::{BlockEntry, LOST_BLOCK, Trailer};
 use crate::error::ReadError;
 use crate::index::KeyRun;
@@ -57,12 +59,12 @@ pub struct ObjectRequest<'a> {
     /// The current leader epoch.
     pub epoch: LeaderEpoch,
     pub random: u64,
-    /// Ends where `offsets` begin, unless all its objects lie below `log_start`.
+    /// Ends where `offsets` begin, unless all its objects lie below the log start.
     pub earlier: &'a ObjectList,
     /// Those of the previous object.
     pub pending_markers: &'a [PendingMarker],
-    /// A log start that the controller has committed.
-    pub log_start: Offset,
+    /// The records that are left out.
+    pub thinning: &'a Thinning,
     pub limits: ObjectLimits,
 }
 
@@ -205,7 +207,7 @@ impl LogReader {
             keys: None,
             aborts: Vec::new(),
             unknown_outcomes: Vec::new(),
-            earlier: request.earlier.since(request.log_start),
+            earlier: request.earlier.since(request.thinning.log_start),
         }
     }
 }
@@ -224,6 +226,8 @@ struct Body {
     /// `None` if there will be no index.
     keys: Option<CollectedKeys>,
     unmarked: Unmarked,
+    thinning: Thinning,
+    thinner: BatchThinner,
     scratch: Scratch,
 }
 
@@ -247,6 +251,8 @@ impl Body {
             last: None,
             keys,
             unmarked,
+            thinning: request.thinning.clone(),
+            thinner: BatchThinner::default(),
             scratch,
         }
     }
@@ -270,6 +276,10 @@ impl Body {
 
     /// Returns false if the object is full without this batch.
     fn add(&mut self, batch: &Batch) -> bool {
+        // A batch whose records cannot be decoded must not stop the uploads. No replica confirms an
+        // order that names it.
+        let thinned = self.thinning.apply(batch, &mut self.thinner).ok().flatten();
+        let batch = thinned.as_ref().unwrap_or(batch);
         let header = batch.header;
         let position = self.bytes.len() as u64;
         let is_full = self.bytes.len() + batch.bytes().len() > self.limits.bytes_max
@@ -343,7 +353,7 @@ impl Body {
 }
 
 /// Appends the trailer, which contains its own size.
-fn append_trailer(mut bytes: Vec<u8>, mut trailer: Trailer) -> BuiltObject {
+pub(super) fn append_trailer(mut bytes: Vec<u8>, mut trailer: Trailer) -> BuiltObject {
     let length = trailer.encode().len();
     trailer.object.trailer_bytes = u32::try_from(length).expect("a trailer is smaller than 4 GiB");
     trailer.object.bytes = (bytes.len() + length) as u64;

@@ -9,8 +9,8 @@
 //! loaded and verified at once, and an optional index of their keys. Its [`Trailer`] locates both,
 //! and has a [list](ObjectList) of the earlier objects.
 //!
-//! Owns the format, which `docs/formats/object-format.md` draws, and builds objects from a log.
-//! Never uses a store.
+//! Owns the format, which `docs/formats/object-format.md` draws, builds objects from a log, and
+//! rewrites them. Never uses a store.
 //!
 //! Invariants: the objects of a partition follow each other without a gap; an object alone tells
 //! which of its records were aborted; no byte of an object is used before its checksum was
@@ -24,6 +24,8 @@ mod list;
 mod name;
 mod pending;
 mod reference;
+mod rewrite;
+mod thinning;
 mod trailer;
 
 pub use attach_points::{AttachPoint, AttachPoints};
@@ -33,6 +35,8 @@ pub use keys::{KeyBucket, ObjectKeys};
 pub use list::{ListEntry, ObjectList};
 pub use name::{CATALOG_FOLDER, ObjectName, SCHEMAS_FOLDER, partition_folder};
 pub use reference::ObjectRef;
+pub use rewrite::{UnreadableBlock, WholeObject};
+pub use thinning::Thinning;
 pub use trailer::{BlockEntry, FOOTER_BYTES, Trailer};
 
 pub use crate::producer::PendingMarker;
