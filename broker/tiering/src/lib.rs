@@ -22,12 +22,12 @@ mod tests;
 pub use backend::{Backend, OpenError, StoreOptions};
 pub use cache::{Cache, CacheRead, CacheUser};
 pub use objects::{
-    Chain, Depth, KnownDamage, Objects, Oldest, RemoteError, RemoteSearch, is_loss_mark, loss_mark,
-    object_names, object_sizes,
+    Chain, Depth, KnownDamage, ObjectWriter, Objects, Oldest, RemoteError, RemoteSearch,
+    is_loss_mark, loss_mark, object_names, object_sizes,
 };
 pub use store::{
     Condition, Listed, ObjectContent, ObjectListing, ObjectRange, ObjectVersion, Store,
     StoreClient, StoreError, StoreErrorKind, StoreFuture, StoreOperation, StoreTimeouts,
 };
 #[cfg(feature = "testing")]
-pub use store::{SimCounts, SimFaults, SimStore};
+pub use store::{SimConditions, SimCounts, SimFaults, SimStore};

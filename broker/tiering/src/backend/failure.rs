@@ -69,6 +69,8 @@ impl BackendFailure {
             (409 | 412, _) => StoreErrorKind::Conflict,
             (416, _) => StoreErrorKind::Short,
             (408, _) | (_, "RequestTimeout") => StoreErrorKind::TimedOut,
+            // As for a conditional write that the store has not implemented.
+            (501, _) => StoreErrorKind::Rejected,
             (500.., _) => StoreErrorKind::Failed,
             _ => StoreErrorKind::Rejected,
         };
@@ -81,6 +83,7 @@ impl From<&io::Error> for BackendFailure {
         let cause = match error.kind() {
             ErrorKind::StorageFull | ErrorKind::QuotaExceeded => StoreErrorKind::Full,
             ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem => StoreErrorKind::Denied,
+            ErrorKind::Unsupported => StoreErrorKind::Rejected,
             _ => StoreErrorKind::Failed,
         };
         Self::new(cause, error.to_string())

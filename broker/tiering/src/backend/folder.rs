@@ -3,8 +3,9 @@
 //! The mount point is then an empty folder that takes writes and confirms them, until the next
 //! mount hides them.
 
+use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use thalweg_protocol::TopicId;
@@ -67,4 +68,28 @@ impl FolderBackend {
             }
         }
     }
+}
+
+/// Whether `object_store` writes an object under this name before it renames the file. The library
+/// neither lists nor deletes such files.
+pub(super) fn is_temporary(name: &str) -> bool {
+    name.split_once('#').is_some_and(|(_, number)| {
+        !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())
+    })
+}
+
+/// The names of the temporary files in a folder. Blocks on the file system.
+pub(super) fn temporary_files(folder: &Path) -> Result<Vec<String>, BackendFailure> {
+    let entries = match folder.read_dir() {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+            return Ok(Vec::new());
+        }
+        entries => entries.map_err(|error| BackendFailure::from(&error))?,
+    };
+    let mut names = Vec::new();
+    for entry in entries {
+        let name = entry.map_err(|error| BackendFailure::from(&error))?.file_name();
+        names.extend(name.into_string().ok().filter(|name| is_temporary(name)));
+    }
+    Ok(names)
 }

@@ -12,7 +12,7 @@ use thalweg_safeguards::RwLockExt;
 
 use super::bucket;
 use super::failure::BackendFailure;
-use super::folder::FolderBackend;
+use super::folder::{FolderBackend, is_temporary, temporary_files};
 use super::options::{Location, OpenError, StoreOptions};
 use crate::store::{
     Condition, Listed, ObjectContent, ObjectListing, ObjectRange, ObjectVersion, Store, StoreError,
@@ -149,7 +149,7 @@ impl Address {
         condition: Condition,
     ) -> Result<ObjectVersion, BackendFailure> {
         let is_update = matches!(condition, Condition::Unchanged(_));
-        let written = match (condition, self.root.clone()) {
+        let written = match (condition, self.file()) {
             (Condition::Always, _) => self.write(bytes, PutMode::Overwrite).await,
             (Condition::Absent, _) => self.write(bytes, PutMode::Create).await,
             (Condition::Unchanged(ObjectVersion { tag, generation }), None) => {
@@ -159,8 +159,8 @@ impl Address {
                 )
                 .await
             }
-            (Condition::Unchanged(expected), Some(root)) => {
-                self.replace_file(root, bytes, expected).await
+            (Condition::Unchanged(expected), Some(path)) => {
+                self.replace_file(path, bytes, expected).await
             }
         };
         written.map_err(|failure| match failure.cause {
@@ -181,11 +181,10 @@ impl Address {
     /// on a file that is open for writing.
     async fn replace_file(
         &self,
-        root: std::path::PathBuf,
+        path: std::path::PathBuf,
         bytes: Bytes,
         expected: ObjectVersion,
     ) -> Result<ObjectVersion, BackendFailure> {
-        let path = root.join(self.path.as_ref());
         let lock = move || -> io::Result<File> {
             let file = File::options().write(true).open(path)?;
             file.lock().map(|()| file)
@@ -263,6 +262,11 @@ impl Address {
     }
 
     async fn list(self) -> Result<ObjectListing, BackendFailure> {
+        // First, because a temporary file may become an object meanwhile.
+        let temporary = match self.file() {
+            Some(folder) => blocking(move || temporary_files(&folder)).await?,
+            None => Vec::new(),
+        };
         let listed = self.store.list_with_delimiter(Some(&self.path)).await;
         let listed = listed.map_err(|error| self.without_object(error.into()))?;
         let name = |path: &Path| path.filename().map(str::to_owned);
@@ -273,14 +277,26 @@ impl Address {
         let objects =
             listed.objects.iter().filter(|it| it.location != self.path).filter_map(object);
         let folders = listed.common_prefixes.iter().filter_map(name).collect();
-        Ok(ObjectListing { objects: objects.collect(), folders }.sorted())
+        Ok(ObjectListing { objects: objects.collect(), folders, temporary }.sorted())
     }
 
     async fn delete(self) -> Result<(), BackendFailure> {
+        if let Some(file) = self.file().filter(|_| self.path.filename().is_some_and(is_temporary)) {
+            let remove = move || match std::fs::remove_file(file) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => Err((&error).into()),
+                _ => Ok(()),
+            };
+            return blocking(remove).await;
+        }
         match self.store.delete(&self.path).await.map_err(BackendFailure::from) {
             Err(failure) if failure.cause != StoreErrorKind::Missing => Err(failure),
             _ => Ok(()),
         }
+    }
+
+    /// The place in the file system; `None` in a bucket.
+    fn file(&self) -> Option<std::path::PathBuf> {
+        self.root.as_ref().map(|root| root.join(self.path.as_ref()))
     }
 
     /// Corrects the failure of a request that needs no existing object.

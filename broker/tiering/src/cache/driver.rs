@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_metrics::{StoreMetrics, amount};
-use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use thalweg_runtime::Monotonic;
 use thalweg_runtime::log_rate_limiter::LogRateLimiter;
 use thalweg_safeguards::MutexExt;
@@ -149,6 +149,25 @@ impl Cache {
     /// The memory of the blocks that are cached or being loaded.
     pub fn bytes(&self) -> u64 {
         self.shared.state.locked().ledger.bytes()
+    }
+
+    /// Drops the blocks and trailers of a partition whose objects are rewritten. A load that is
+    /// under way is repeated.
+    pub fn forget(&self, partition: TopicPartition) {
+        self.objects().forget(partition);
+        self.change_ledger(|ledger| ledger.forget(partition));
+    }
+
+    /// Drops the blocks with deleted records. `log_start` returns `None` for a partition without a
+    /// head.
+    pub fn forget_deleted(&self, log_start: &dyn Fn(TopicPartition) -> Option<Offset>) {
+        self.change_ledger(|ledger| ledger.forget_deleted(log_start, self.shared.now()));
+    }
+
+    fn change_ledger(&self, change: impl FnOnce(&mut Ledger)) {
+        let mut state = self.shared.state.locked();
+        change(&mut state.ledger);
+        self.shared.count(|metrics| metrics.cache_bytes.set(amount(state.ledger.bytes())));
     }
 
     /// Reads from one block. Returns `None` if the block has to be loaded; the load outlives the

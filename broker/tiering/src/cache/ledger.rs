@@ -85,6 +85,8 @@ struct Slot {
     expires: Monotonic,
     /// The bytes to keep ahead of this block; 0 until it was read to its end.
     window: u64,
+    /// Whether its load has begun before a rewrite, so that the result is dropped.
+    is_outdated: bool,
 }
 
 /// A block that may be evicted. The least is evicted first.
@@ -208,8 +210,17 @@ impl Ledger {
         self.queue_bytes += if purpose == CacheUser::Queue { charge } else { 0 };
         let first = entry.offsets.start;
         let expires = now.plus(UNREAD_TIME_MAX);
-        self.slots
-            .insert(end, Slot { first, charge, purpose, block: None, stage, expires, window: 0 });
+        let slot = Slot {
+            first,
+            charge,
+            purpose,
+            block: None,
+            stage,
+            expires,
+            window: 0,
+            is_outdated: false,
+        };
+        self.slots.insert(end, slot);
         assert!(
             self.bytes <= self.bytes_max || self.slots.len() == 1,
             "the cache exceeds its limit"
@@ -227,12 +238,42 @@ impl Ledger {
         now: Monotonic,
     ) {
         match (self.slots.get_mut(&end), block) {
-            (Some(slot), Some(block)) => {
+            (Some(slot), Some(block)) if !slot.is_outdated => {
                 slot.block = Some(Arc::new(block));
                 slot.expires = asked.unwrap_or(now).plus(UNREAD_TIME_MAX).max(now.plus(WAKE_TIME));
                 slot.stage = if asked.is_some() { Stage::Wanted } else { slot.stage };
             }
             _ => self.remove(end),
+        }
+    }
+
+    /// Drops the blocks of a partition, including those that are being loaded.
+    pub(super) fn forget(&mut self, partition: TopicPartition) {
+        for (_, slot) in self.slots.iter_mut().filter(|(end, _)| end.partition == partition) {
+            slot.is_outdated = true;
+        }
+        self.remove_loaded(|end, _| end.partition == partition);
+    }
+
+    /// Drops the blocks with deleted records. A block that has other records, too, stays while it
+    /// is being read.
+    pub(super) fn forget_deleted(
+        &mut self,
+        log_start: &dyn Fn(TopicPartition) -> Option<Offset>,
+        now: Monotonic,
+    ) {
+        self.remove_loaded(|end, slot| {
+            log_start(end.partition).is_none_or(|start| {
+                end.offset <= start || (slot.first < start && slot.expires <= now)
+            })
+        });
+    }
+
+    fn remove_loaded(&mut self, is_dropped: impl Fn(&Position, &Slot) -> bool) {
+        let loaded = self.slots.iter().filter(|(_, slot)| slot.block.is_some());
+        let dropped = loaded.filter(|(end, slot)| is_dropped(end, slot));
+        for end in dropped.map(|(end, _)| *end).collect::<Vec<_>>() {
+            self.remove(end);
         }
     }
 
@@ -326,6 +367,7 @@ mod tests {
                 stage: Stage::Wanted,
                 expires: Monotonic::default(),
                 window: 0,
+                is_outdated: false,
             };
             ledger.slots.insert(end, slot);
             ledger.bytes += CHARGE_MIN;

@@ -3,9 +3,9 @@
 use std::io;
 use std::ops::Range;
 
-use thalweg_protocol::Offset;
+use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::ReadError;
-use thalweg_storage::object::Trailer;
+use thalweg_storage::object::{ObjectName, Trailer, UnreadableBlock};
 
 use crate::store::StoreError;
 
@@ -28,6 +28,10 @@ impl RemoteError {
     pub(crate) fn lost(trailer: &Trailer) -> Self {
         let name = trailer.object.name;
         Self::Lost { key: name.key(trailer.partition), offsets: name.first..name.end }
+    }
+
+    pub fn unreadable(partition: TopicPartition, name: ObjectName, block: UnreadableBlock) -> Self {
+        Self::Damaged { key: name.key(partition), offsets: block.offsets, problem: block.problem }
     }
 
     /// The error for a read that begins at `from`. No other replica can repair an object.

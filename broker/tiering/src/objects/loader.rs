@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
 use thalweg_protocol::{Offset, TopicPartition};
+use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_safeguards::invariants::Violation;
 use thalweg_safeguards::{MutexExt, invariant};
 use thalweg_storage::checkpoint::CheckpointDamage;
@@ -23,7 +24,7 @@ use thalweg_storage::object::{
 use super::error::RemoteError;
 use super::names;
 use crate::checked::{Checked, Invariants, VISITED_MAX};
-use crate::store::{ObjectRange, Store, StoreError, StoreErrorKind};
+use crate::store::{ObjectRange, Store, StoreError, StoreErrorKind, StoreOperation};
 
 /// The most results of searches by name that are kept.
 const PREDECESSORS_MAX: usize = 16_384;
@@ -146,6 +147,15 @@ impl Loader {
         self.trailers.locked().remove(&(partition, name));
     }
 
+    pub(super) fn forget_trailers(&self, partition: TopicPartition) {
+        let mut trailers = self.trailers.locked();
+        let keys: Vec<_> =
+            trailers.loads.keys().filter(|key| key.0 == partition).copied().collect();
+        for key in &keys {
+            trailers.remove(key);
+        }
+    }
+
     pub(super) fn forget_names(&self, partition: TopicPartition) {
         self.predecessors.locked().retain(|successor, _| successor.partition != partition);
     }
@@ -155,27 +165,42 @@ impl Loader {
         self.trailers.locked().loads.contains_key(&(partition, object.name))
     }
 
+    /// The object may have been rewritten since `trailer` was loaded. So bad bytes count as damage
+    /// only if the store still has that trailer.
     pub(super) async fn block(
         &self,
         trailer: &Trailer,
         entry: &BlockEntry,
     ) -> Result<Block, RemoteError> {
-        let key = trailer.object.name.key(trailer.partition);
-        if entry.is_lost() {
-            let problem =
-                "it was stored again when the disks no longer had these records".to_owned();
-            return Err(RemoteError::Damaged { key, offsets: entry.offsets.clone(), problem });
+        let block = load_block(&*self.store, trailer, entry).await;
+        if entry.is_lost() || !matches!(block, Err(RemoteError::Damaged { .. })) {
+            return block;
         }
-        // The block must hold no more memory than its size. This copies the bytes only if they
-        // share their memory.
-        let check =
-            |bytes: Bytes| Block::new(trailer, entry, Vec::from(bytes).into_boxed_slice().into());
-        let block =
-            load(&*self.store, key, entry.range.clone(), entry.offsets.clone(), check).await;
-        if matches!(block, Err(RemoteError::Damaged { .. })) {
-            self.forget_trailer(trailer.partition, trailer.object.name);
+        self.forget_trailer(trailer.partition, trailer.object.name);
+        if planted(Defect::StaleTrailerIsDamage) {
+            return block;
         }
-        block
+        let current = match load_trailer(&*self.store, trailer.partition, &trailer.object).await {
+            Ok(current) if current != *trailer => current,
+            Err(error @ RemoteError::Store(_)) => return Err(error),
+            _ => return block,
+        };
+        // A block with other offsets would let the reader skip records.
+        let Some(entry) = current.blocks.iter().find(|it| it.offsets == entry.offsets) else {
+            let key = trailer.object.name.key(trailer.partition);
+            let detail = "it was stored again during the read";
+            let cause = StoreErrorKind::Failed;
+            return Err(StoreError::new(StoreOperation::Get, &key, cause, detail).into());
+        };
+        self.block_again(&current, entry).await
+    }
+
+    fn block_again<'a>(
+        &'a self,
+        trailer: &'a Trailer,
+        entry: &'a BlockEntry,
+    ) -> BoxFuture<'a, Result<Block, RemoteError>> {
+        Box::pin(self.block(trailer, entry))
     }
 
     /// The last intact object before `successor`, by the names in the store.
@@ -204,6 +229,23 @@ impl fmt::Debug for Loader {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Loader").field("store", &self.store).finish_non_exhaustive()
     }
+}
+
+async fn load_block(
+    store: &dyn Store,
+    trailer: &Trailer,
+    entry: &BlockEntry,
+) -> Result<Block, RemoteError> {
+    let key = trailer.object.name.key(trailer.partition);
+    if entry.is_lost() {
+        let problem = "it was stored again when these records were lost or deleted".to_owned();
+        return Err(RemoteError::Damaged { key, offsets: entry.offsets.clone(), problem });
+    }
+    // The block must hold no more memory than its size. This copies the bytes only if they share
+    // their memory.
+    let check =
+        |bytes: Bytes| Block::new(trailer, entry, Vec::from(bytes).into_boxed_slice().into());
+    load(store, key, entry.range.clone(), entry.offsets.clone(), check).await
 }
 
 /// Refuses a trailer that belongs to another object.

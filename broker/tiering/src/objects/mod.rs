@@ -1,4 +1,4 @@
-//! Finding, reading and verifying the objects of a partition.
+//! Storing, finding, reading and verifying the objects of a partition.
 //!
 //! Uses no clock and starts no task. Over a store that replies at once every future is ready at
 //! once, so the simulator runs this code unchanged.
@@ -15,6 +15,7 @@ mod queries;
 mod search;
 mod times;
 mod walk;
+mod writer;
 
 pub use damage::KnownDamage;
 pub use error::RemoteError;
@@ -23,3 +24,4 @@ pub(crate) use queries::check_range;
 pub use queries::{Depth, Objects, Oldest};
 pub use search::RemoteSearch;
 pub use walk::Chain;
+pub use writer::ObjectWriter;

@@ -44,11 +44,7 @@ pub async fn object_sizes(
     store: &dyn Store,
     partition: TopicPartition,
 ) -> Result<BTreeMap<ObjectName, u64>, StoreError> {
-    let listing = store.list(&partition_folder(partition)).await?;
-    let objects = listing.objects.iter();
-    Ok(objects
-        .filter_map(|listed| Some((ObjectName::parse(&listed.name)?, listed.bytes)))
-        .collect())
+    Ok(store.list(&partition_folder(partition)).await?.object_sizes())
 }
 
 /// The last intact object before `successor`. The offsets between the two have no intact object.
@@ -86,8 +82,20 @@ fn overlap(one: &ObjectName, other: &ObjectName) -> bool {
     Offset::max(one.first, other.first) < Offset::min(one.end, other.end)
 }
 
-/// Loads a trailer whose size is unknown; `None` if the object is missing or damaged.
+/// Loads a trailer whose size is unknown; `None` if the object is missing or damaged. Tries twice,
+/// because the object may be replaced between two requests.
 pub(super) async fn trailer_by_name(
+    store: &dyn Store,
+    partition: TopicPartition,
+    name: ObjectName,
+) -> Result<Option<Trailer>, StoreError> {
+    match trailer_at_end(store, partition, name).await? {
+        None => trailer_at_end(store, partition, name).await,
+        found => Ok(found),
+    }
+}
+
+async fn trailer_at_end(
     store: &dyn Store,
     partition: TopicPartition,
     name: ObjectName,

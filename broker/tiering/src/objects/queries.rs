@@ -1,4 +1,4 @@
-//! `Objects` uploads, finds, reads, verifies and repairs the objects of tiered partitions.
+//! `Objects` finds, reads and verifies the objects of tiered partitions.
 //!
 //! A `Chain` names a partition's last object, through which all others are found. A
 //! [hole](thalweg_storage::object::ObjectRef::hole) stands for offsets without an intact object.
@@ -11,7 +11,7 @@ use futures_util::future::{BoxFuture, join_all};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimeRange, TimestampMs, TopicPartition};
 use thalweg_safeguards::invariants::Violation;
 use thalweg_storage::object::{
-    Block, BlockEntry, BlockRead, BuiltObject, ObjectList, ObjectName, ObjectRef, Trailer,
+    Block, BlockEntry, BlockRead, ObjectList, ObjectName, ObjectRef, Trailer,
 };
 use thalweg_storage::{EpochEnd, LogSlice, Read, ReadError, TimedOffset};
 
@@ -21,7 +21,8 @@ use super::loader::{Loader, load, load_trailer};
 use super::names::predecessor;
 use super::times;
 use super::walk::{Chain, Walk};
-use crate::store::{Condition, ObjectRange, Store, StoreError, StoreErrorKind};
+use super::writer::ObjectWriter;
+use crate::store::{ConditionSupport, ObjectRange, Store, StoreError, StoreErrorKind};
 
 /// The most blocks that one step of the search for an epoch's end tries to read.
 const PROBES_MAX: usize = 16;
@@ -42,6 +43,7 @@ pub(crate) struct StoredEpochEnd {
 pub struct Objects {
     loader: Arc<Loader>,
     damage: Arc<KnownDamage>,
+    support: Arc<ConditionSupport>,
 }
 
 /// The inputs of retention.
@@ -71,13 +73,14 @@ pub enum Depth {
 
 impl Objects {
     pub fn new(store: Arc<dyn Store>, trailer_bytes_max: usize) -> Self {
-        Self { loader: Arc::new(Loader::new(store, trailer_bytes_max)), damage: Arc::default() }
+        let loader = Arc::new(Loader::new(store, trailer_bytes_max));
+        Self { loader, damage: Arc::default(), support: Arc::default() }
     }
 
     /// The same objects without the cache of trailers, which would hide damage.
     #[must_use]
     pub fn uncached_view(&self) -> Self {
-        Self { damage: Arc::clone(&self.damage), ..Self::new(Arc::clone(self.store()), 0) }
+        Self { loader: Arc::new(Loader::new(Arc::clone(self.store()), 0)), ..self.clone() }
     }
 
     pub fn known_damage(&self) -> &KnownDamage {
@@ -93,51 +96,14 @@ impl Objects {
         self.loader.check_invariants()
     }
 
-    /// Stores an object and reads its trailer back. After a failure, upload the same object again.
-    pub async fn upload(&self, built: &BuiltObject) -> Result<(), RemoteError> {
-        let key = built.object.name.key(built.partition);
-        self.store().put(&key, built.bytes.clone(), Condition::Always).await?;
-        self.stored_trailer(built.partition, &built.object).await.map(drop)
+    pub fn writer(&self) -> ObjectWriter {
+        ObjectWriter { loader: Arc::clone(&self.loader), support: Arc::clone(&self.support) }
     }
 
-    /// Stores an object in the place of missing or damaged objects.
-    pub async fn replace(&self, built: &BuiltObject) -> Result<(), RemoteError> {
-        let stored = self.upload(built).await;
-        self.loader.forget_trailer(built.partition, built.object.name);
-        self.loader.forget_names(built.partition);
-        stored
-    }
-
-    /// Replaces the bytes of a damaged block, and keeps all other bytes of its object.
-    pub async fn replace_block(
-        &self,
-        trailer: &Trailer,
-        entry: &BlockEntry,
-        bytes: Bytes,
-    ) -> Result<(), RemoteError> {
-        let key = trailer.object.name.key(trailer.partition);
-        let damaged = |problem: &str| RemoteError::Damaged {
-            key: key.clone(),
-            offsets: entry.offsets.clone(),
-            problem: problem.to_owned(),
-        };
-        Block::new(trailer, entry, bytes.clone())
-            .map_err(|_| damaged("the disk does not have all batches of its damaged block"))?;
-        let read = self.store().get(&key, ObjectRange::All).await?.bytes;
-        let mut object = read.to_vec();
-        let is_whole = object.len() as u64 == trailer.object.bytes;
-        let start = usize::try_from(entry.range.start).unwrap_or(usize::MAX);
-        let block = object.get_mut(start..).and_then(|rest| rest.get_mut(..bytes.len()));
-        block
-            .filter(|_| is_whole)
-            .ok_or_else(|| damaged("it has another size"))?
-            .copy_from_slice(&bytes);
-        // A read with wrong bits must not become the object.
-        if self.store().get(&key, ObjectRange::All).await?.bytes != read {
-            return Err(damaged("two reads of it differ"));
-        }
-        self.store().put(&key, object.into(), Condition::Always).await?;
-        self.block(trailer, entry).await.map(drop)
+    /// Drops the cached trailers of a partition whose objects were rewritten.
+    pub fn forget(&self, partition: TopicPartition) {
+        self.loader.forget_trailers(partition);
+        self.loader.forget_names(partition);
     }
 
     /// Whether the store still lacks the last record that `mark` reports as lost (see `loss_mark`).

@@ -1,10 +1,12 @@
 //! The four requests of a store.
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::ops::Range;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use thalweg_storage::object::ObjectName;
 
 use super::error::StoreError;
 
@@ -76,11 +78,14 @@ pub struct ObjectContent {
     pub version: ObjectVersion,
 }
 
-/// Both lists are sorted, and their names leave out the listed folder.
+/// All lists are sorted, and their names leave out the listed folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ObjectListing {
     pub objects: Vec<Listed>,
     pub folders: Vec<String>,
+    /// The temporary files of a store that is a folder, each named like its object, followed by `#`
+    /// and a number. A crash leaves them behind. They can only be deleted.
+    pub temporary: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,10 +95,17 @@ pub struct Listed {
 }
 
 impl ObjectListing {
+    /// The objects that have the names of a partition's objects, with their sizes.
+    pub fn object_sizes(&self) -> BTreeMap<ObjectName, u64> {
+        let parse = |listed: &Listed| Some((ObjectName::parse(&listed.name)?, listed.bytes));
+        self.objects.iter().filter_map(parse).collect()
+    }
+
     pub(crate) fn sorted(mut self) -> Self {
         self.objects.sort_unstable();
         self.folders.sort_unstable();
         self.folders.dedup();
+        self.temporary.sort_unstable();
         self
     }
 }

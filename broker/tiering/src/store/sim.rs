@@ -40,6 +40,14 @@ pub struct SimCounts {
     pub faults: u64,
 }
 
+/// The way in which the store treats the condition of a write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SimConditions {
+    Honoured,
+    Ignored,
+    Rejected,
+}
+
 /// Clones share their objects.
 #[derive(Clone, Debug)]
 pub struct SimStore {
@@ -52,6 +60,7 @@ struct State {
     writes: u64,
     random: fastrand::Rng,
     faults: SimFaults,
+    conditions: SimConditions,
     outage: Option<StoreErrorKind>,
     /// `Some` while the store hangs.
     hanging: Option<Vec<Waker>>,
@@ -75,6 +84,7 @@ impl SimStore {
             writes: 0,
             random: fastrand::Rng::with_seed(seed),
             faults: SimFaults::default(),
+            conditions: SimConditions::Honoured,
             outage: None,
             hanging: None,
             delay: Duration::ZERO,
@@ -86,6 +96,10 @@ impl SimStore {
 
     pub fn set_faults(&self, faults: SimFaults) {
         self.state.locked().faults = faults;
+    }
+
+    pub fn set_conditions(&self, conditions: SimConditions) {
+        self.state.locked().conditions = conditions;
     }
 
     /// Lets every request fail with this cause.
@@ -192,6 +206,13 @@ impl State {
         bytes: Option<Bytes>,
         condition: Condition,
     ) -> Result<ObjectVersion, StoreErrorKind> {
+        let condition = match self.conditions {
+            SimConditions::Rejected if condition != Condition::Always => {
+                return Err(StoreErrorKind::Rejected);
+            }
+            SimConditions::Ignored => Condition::Always,
+            _ => condition,
+        };
         let change = Change { key: key.to_owned(), bytes, condition };
         if self.strikes(self.faults.late) {
             self.late.push(change);

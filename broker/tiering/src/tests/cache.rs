@@ -11,6 +11,7 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::fixture::{Fixture, NOW, next_good, read_from};
+use super::rewrites::{erasing, rewrite};
 use crate::{Cache, CacheRead, CacheUser, Chain};
 
 const BLOCK: usize = 64 << 10;
@@ -239,4 +240,43 @@ async fn small_objects_are_read_ahead_together() {
         assert_eq!(bench.read(from).await.unwrap().next().get(), from + 2);
     }
     assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn forgotten_blocks_are_loaded_again() {
+    let bench = Bench::new(4);
+    let original = bench.read(0).await.unwrap().bytes().to_bytes().unwrap();
+    bench.fixture.store.set_delay(Duration::ZERO);
+    assert!(rewrite(&bench.fixture, &erasing(&[0], LeaderEpoch::FIRST)));
+    assert_eq!(bench.read(0).await.unwrap().bytes().to_bytes().unwrap(), original);
+    bench.cache.forget(bench.chain.partition);
+    assert!(bench.read(0).await.unwrap().bytes().to_bytes().unwrap().len() < original.len());
+}
+
+#[tokio::test(start_paused = true)]
+async fn load_that_is_under_way_is_forgotten_too() {
+    let bench = Bench::new(4);
+    let request = bench.request(98, CacheUser::Consumer);
+    assert!(bench.cache.read(&request, Waker::noop()).unwrap().is_none());
+    while bench.cache.bytes() == 0 {
+        sleep(Duration::from_millis(1)).await;
+    }
+    bench.cache.forget(bench.chain.partition);
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(bench.cache.bytes(), 0);
+    assert_eq!(bench.read(98).await.unwrap().next().get(), 100);
+}
+
+#[tokio::test(start_paused = true)]
+async fn deleted_blocks_leave_the_cache() {
+    let bench = Bench::new(4);
+    bench.read(198).await.unwrap();
+    let bytes_after = |log_start| {
+        bench.cache.forget_deleted(&|_| Some(Offset::new(log_start)));
+        bench.cache.bytes()
+    };
+    assert!(bytes_after(199) > 0, "a reader may need the block's other record");
+    sleep(Duration::from_mins(1)).await;
+    assert!(bytes_after(198) > 0);
+    assert_eq!(bytes_after(199), 0);
 }

@@ -13,7 +13,7 @@ use thalweg_protocol::{
 };
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::object::{
-    AttachPoints, BlockRead, BuiltObject, ObjectLimits, ObjectList, ObjectRequest,
+    AttachPoints, BlockRead, BuiltObject, ObjectLimits, ObjectList, ObjectRequest, Thinning,
 };
 use thalweg_storage::{
     CheckedBatch, DirectoryOwner, Log, LogDir, LogDirOptions, LogOptions, OpenFiles,
@@ -145,7 +145,7 @@ impl Fixture {
             random: 42,
             earlier: last.map_or(&empty, |it| &it.list),
             pending_markers: last.map_or(&[], |it| &it.pending_markers),
-            log_start: Offset::ZERO,
+            thinning: &Thinning::below(Offset::ZERO),
             limits: ObjectLimits { bytes_max, block_bytes, indexes_keys: true },
         })
     }
@@ -162,7 +162,7 @@ impl Fixture {
     }
 
     pub(super) fn keep(&mut self, built: BuiltObject) {
-        now(self.objects.upload(&built)).unwrap();
+        now(self.objects.writer().upload(&built)).unwrap();
         self.built.push(built);
     }
 

@@ -77,6 +77,6 @@ fn misplaced_object_is_refused() {
     let fixture = sample();
     let mut built = fixture.built[1].clone();
     built.object.name.random += 1;
-    let error = now(fixture.objects.upload(&built)).unwrap_err().to_string();
+    let error = now(fixture.objects.writer().upload(&built)).unwrap_err().to_string();
     assert!(error.contains("it has the content of"), "{error}");
 }

@@ -5,5 +5,6 @@ mod cache;
 mod fixture;
 mod format;
 mod objects;
+mod rewrites;
 mod stores;
 mod times;

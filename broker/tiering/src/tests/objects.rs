@@ -187,7 +187,10 @@ fn rebuilt_object_has_the_records_that_the_disk_still_has() {
     fixture.log.delete_below(Offset::new(2)).unwrap();
     let rebuilt = fixture.with_request(1 << 20, 200, |it| reader.rebuild_object(&it));
     fixture.keep(original.unwrap().unwrap());
-    now(fixture.objects.replace(&rebuilt.unwrap().unwrap())).unwrap();
+    let rebuilt = rebuilt.unwrap().unwrap();
+    let writer = fixture.objects.writer();
+    let condition = now(writer.current(rebuilt.partition, rebuilt.object.name)).unwrap();
+    now(writer.replace(&rebuilt, condition)).unwrap();
     let read = |from| now(fixture.objects.read(&fixture.chain(0), &read_from(from)));
     assert_eq!(next_good(&read(0).unwrap_err()), Some(2));
     assert_eq!(read(2).unwrap().next().get(), 4);

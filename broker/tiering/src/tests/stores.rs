@@ -9,6 +9,7 @@ use thalweg_harness::http::{Listener, Request, Response, Server};
 use thalweg_harness::s3::{BUCKET, CREDENTIALS, MockStoreFault, S3Mock};
 use tokio::runtime::Handle;
 
+use crate::store::ConditionSupport;
 use crate::{
     Backend, Condition, Listed, ObjectListing, ObjectRange, SimFaults, SimStore, Store,
     StoreClient, StoreErrorKind, StoreOptions, StoreTimeouts,
@@ -44,7 +45,7 @@ async fn suite(store: &dyn Store) {
     let objects = ["b", "x"].map(|name| Listed { name: name.to_owned(), bytes: 10 }).to_vec();
     assert_eq!(
         store.list("a").await.unwrap(),
-        ObjectListing { objects, folders: vec!["sub".to_owned()] }
+        ObjectListing { objects, folders: vec!["sub".to_owned()], temporary: Vec::new() }
     );
     assert_eq!(store.list("").await.unwrap().folders, ["a", "ab"]);
 
@@ -69,6 +70,7 @@ async fn suite(store: &dyn Store) {
         StoreErrorKind::Conflict
     );
     assert_eq!(store.list("a").await.unwrap().objects.len(), 2);
+    assert!(ConditionSupport::default().get(store).await.unwrap());
 }
 
 fn mocked() -> (S3Mock, TempDir, StoreOptions) {
@@ -100,6 +102,19 @@ async fn folder_passes_the_suite_once_it_is_mounted() {
     assert_eq!(error.cause, StoreErrorKind::NoFolder);
     std::fs::create_dir(folder).unwrap();
     suite(&store).await;
+}
+
+#[tokio::test]
+async fn file_of_an_interrupted_write_is_listed_and_deleted() {
+    let folder = TempDir::new().unwrap();
+    let url = format!("file://{}", folder.path().display());
+    let store = Backend::open(&StoreOptions { url, ..StoreOptions::default() }).unwrap();
+    store.put("a/x", Bytes::new(), Condition::Always).await.unwrap();
+    std::fs::write(folder.path().join("a/x#1"), "records").unwrap();
+    let listing = store.list("a").await.unwrap();
+    assert_eq!((listing.objects.len(), listing.temporary), (1, vec!["x#1".to_owned()]));
+    store.delete("a/x#1").await.unwrap();
+    assert_eq!(std::fs::read_dir(folder.path().join("a")).unwrap().count(), 1);
 }
 
 #[tokio::test]
