@@ -45,6 +45,14 @@ declare_metrics! {
             "Objects and old catalogs that sweeps have deleted.";
         pub mended_objects: Counter = "thalweg_tiering_mended_objects_total", Count, [],
             "Missing or damaged objects that were stored again from the disk.";
+        pub rewritten_objects: Counter = "thalweg_tiering_rewritten_objects_total", Count, [],
+            "Objects that were stored again without their deleted or erased records.";
+        pub rewritten_bytes: Counter = "thalweg_tiering_rewritten_bytes_total", Bytes, [],
+            "The new size of those objects.";
+        pub pending_erasures: Gauge = "thalweg_tiering_pending_erasures", Count, [],
+            "Partitions that this broker leads, and whose erasure the store has not confirmed yet.";
+        pub erasure_failures: Counter = "thalweg_tiering_erasure_failures_total", Count, [],
+            "Attempts to erase records in the store that have failed, and are repeated.";
         pub missing_objects: Gauge = "thalweg_tiering_missing_objects", Count, [],
             "Objects that the catalog of the last sweep lists, and that the store lacks.";
         pub unknown_folders: Gauge = "thalweg_tiering_unknown_folders", Count, [],

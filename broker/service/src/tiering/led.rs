@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use thalweg_cluster::Image;
 use thalweg_partition::{Partition, PartitionTable, TierSettings};
+use thalweg_protocol::erasure::ErasedOffsets;
 use thalweg_protocol::{DirectoryId, LeaderEpoch, TopicPartition};
 use thalweg_storage::Head;
 use thalweg_storage::object::PendingMarker;
@@ -15,6 +16,8 @@ pub struct Led {
     pub epoch: LeaderEpoch,
     pub head: Option<Head>,
     pub pending_markers: Vec<PendingMarker>,
+    /// The offsets of the partition's order. A new order begins a leader epoch.
+    pub erased: Option<Arc<ErasedOffsets>>,
     pub settings: TierSettings,
 }
 
@@ -37,6 +40,7 @@ pub fn led_partitions(table: &PartitionTable, image: &Image) -> Vec<Led> {
             epoch,
             head: image.tiering().head(topic_partition),
             pending_markers,
+            erased: image.erasures().order(topic_partition).map(|order| Arc::clone(&order.offsets)),
             settings,
         })
     };

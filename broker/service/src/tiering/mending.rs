@@ -13,11 +13,14 @@
 //! | lacks only records that are lost on the disks, too | nothing |
 //! | has no known name, because its list is lost, too | new objects, once the suspicion has its own leader epoch |
 //!
-//! The records below the remote end never change, so a late or repeated write does no harm. The
-//! heads stay as they are. Reads no clock and starts no task.
+//! A late write must not bring erased records back. So each write requires that the object is as it
+//! was before the disk was read, and deleted or erased records are left out. The heads stay as they
+//! are. Reads no clock and starts no task.
 
-use thalweg_protocol::Offset;
-use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectRef, Trailer};
+use thalweg_protocol::{Offset, TopicPartition};
+use thalweg_storage::object::{
+    BuiltObject, ObjectLimits, ObjectName, ObjectRef, Thinning, Trailer,
+};
 use thalweg_tiering::{
     Chain, Condition, Depth, ObjectRange, Objects, RemoteError, StoreErrorKind, loss_mark,
 };
@@ -102,7 +105,7 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
                 .await
                 .map_err(|it| it.to_string())?,
             pending_markers: Vec::new(),
-            log_start: chain.log_start,
+            thinning: Thinning { log_start: chain.log_start, erased: self.led.erased.clone() },
             limits: self.limits,
         };
         let local_start = self.led.partition.reader().local_start();
@@ -113,7 +116,9 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
             Err(RemoteError::Store(error)) => return Err(error.to_string()),
             _ => {}
         }
+        let mut condition = Condition::Absent;
         if !object.is_hole() {
+            condition = self.current(chain.partition, name).await?;
             // Bytes besides the batches and the trailer show that the original had a key index.
             let indexes_keys = object.batch_bytes + u64::from(object.trailer_bytes) < object.bytes;
             order.limits = ObjectLimits { bytes_max: usize::MAX, indexes_keys, ..self.limits };
@@ -132,7 +137,8 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
             if !object.is_hole() && end < name.end {
                 return Err(unreadable(end));
             }
-            self.objects.replace(&built).await.map_err(|error| error.to_string())?;
+            let writer = self.objects.writer();
+            writer.replace(&built, condition.clone()).await.map_err(|error| error.to_string())?;
             tracing::warn!(
                 key = built.object.name.key(chain.partition),
                 "stored a missing or damaged object again"
@@ -142,6 +148,14 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
             stored += 1;
         }
         Ok(stored)
+    }
+
+    async fn current(
+        &self,
+        partition: TopicPartition,
+        name: ObjectName,
+    ) -> Result<Condition, String> {
+        self.objects.writer().current(partition, name).await.map_err(|error| error.to_string())
     }
 
     /// An object with a damaged trailer may still have the only copy of its first records.
@@ -172,10 +186,15 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
                 Err(error) => return Err(error.to_string()),
                 Ok(_) => continue,
             }
+            let Trailer { partition, object: ObjectRef { name, .. }, .. } = *trailer;
+            let condition = self.current(partition, name).await?;
             let offsets = entry.offsets.clone();
             let built = (self.rebuild)(BuildOrder { offsets, limits, ..order.clone() }).await?;
             let length = usize::try_from(built.object.batch_bytes).unwrap_or_default();
-            let replaced = self.objects.replace_block(trailer, entry, built.bytes.slice(..length));
+            let batches = built.bytes.slice(..length);
+            let writer = self.objects.writer();
+            let replaced =
+                writer.replace_block(partition, name, entry.offsets.clone(), batches, condition);
             replaced.await.map_err(|error| error.to_string())?;
             stored = 1;
         }

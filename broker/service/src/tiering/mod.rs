@@ -12,8 +12,9 @@
 //! | [`Uploads`] | leaders | which objects are built, stored and committed |
 //! | [`LogStarts`] | leaders | when a head is created, and how far retention raises its log start |
 //! | [`CatalogWriter`] | the controller | when a catalog is begun, stored and confirmed |
-//! | [`Sweeper`] | the controller | which objects are deleted |
+//! | [`Sweeper`] | the controller | which objects are deleted, or lose their deleted records |
 //! | [`Mending`] | leaders | which missing objects are stored again |
+//! | [`StoreErasure`] | leaders | which objects lose erased records, and when the store confirms |
 //!
 //! The planners read no clock and start no task, so simulated clusters run them, too. `driver/`
 //! executes their steps. `remote_reads` continues the reads of clients in the store.
@@ -27,6 +28,7 @@ mod block_checks;
 mod catalogs;
 mod comparison;
 mod driver;
+mod erasure;
 mod hidden;
 mod led;
 mod log_starts;
@@ -42,6 +44,7 @@ mod sweep;
 mod take_overs;
 #[cfg(test)]
 mod tests;
+mod thinning;
 mod uploads;
 
 pub(crate) use block_checks::BlockCheck;
@@ -50,6 +53,8 @@ pub(crate) use catalogs::{names_in, read_catalog};
 #[cfg(test)]
 pub(crate) use comparison::{DifferenceSearch, StoreComparison};
 pub use driver::{SchemaSource, TieringOptions, tasks};
+pub(crate) use erasure::check_erasable;
+pub use erasure::{ErasureContext, ObjectRewrites, StoreErasure, StoreWait};
 pub(crate) use hidden::{Continued, HiddenRange, Hiding, abandoned_ranges};
 pub use led::{Led, led_partitions};
 pub use log_starts::{LogStarts, RetentionFacts, RetentionRound};
@@ -63,8 +68,9 @@ pub(crate) use report::StoreState;
 pub use report::TieringReport;
 pub use schemas::SchemasConfirmation;
 pub(crate) use schemas::{StoredSchemas, schemas_key};
-pub use sweep::{Sweep, SweepOptions, Sweeper, VERSIONS_KEPT};
+pub use sweep::{Sweep, SweepOptions, SweepScope, Sweeper, VERSIONS_KEPT};
 pub use take_overs::TakeOvers;
+pub use thinning::ThinningThread;
 pub use uploads::{
     BuildOrder, UploadBacklog, UploadFacts, UploadJob, UploadOptions, UploadStep, Uploads,
 };

@@ -217,7 +217,8 @@ pub(crate) fn records_end(
 ) -> Offset {
     let mut end = partition.records_end(readable_end);
     let reader = partition.reader();
-    let (Some(cache), true) = (cache, reader.may_have_markers() && end <= reader.local_start())
+    let (Some(cache), true) =
+        (cache, partition.may_end_without_records() && end <= reader.local_start())
     else {
         return end;
     };

@@ -220,7 +220,17 @@ impl<'a> OwnCopy<'a> {
         let is_same_marker = own.attributes.is_control()
             && stored.attributes.is_control()
             && (own.producer, own.max_timestamp) == (stored.producer, stored.max_timestamp);
-        let crc = if is_same_marker { stored.crc } else { own.crc };
+        // An erasure or a deletion may have thinned only one of the two.
+        let is_thinned = |batch: &BatchHeader| batch.record_count <= batch.last_offset_delta;
+        let may_be_same = (is_thinned(&own) || is_thinned(&stored))
+            && (own.base_offset, own.last_offset_delta)
+                == (stored.base_offset, stored.last_offset_delta)
+            && (own.producer, own.leader_epoch) == (stored.producer, stored.leader_epoch);
+        if may_be_same && own.record_count > 0 && stored.record_count == 0 {
+            return Ok(HistoryComparison::Unknown);
+        }
+        let is_same_batch = may_be_same && own.base_timestamp == stored.base_timestamp;
+        let crc = if is_same_marker || is_same_batch { stored.crc } else { own.crc };
         let checksum = (own.record_count > 0).then_some(crc);
         let own = Fingerprint { epoch: Some(own.leader_epoch.get()), checksum };
         let stored =

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use thalweg_cluster::{CatalogName, Image, StoreProblem};
 use thalweg_partition::Partition;
-use thalweg_protocol::{TimestampMs, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, TimestampMs, TopicPartition};
 
 use super::block_checks::SavedChecks;
 use super::losses::LossSearches;
@@ -58,6 +58,8 @@ pub struct TieringReport {
     /// The last sweep of this broker, with the time of its end.
     pub(crate) sweep: Option<(TimestampMs, Sweep)>,
     pub(crate) backlogs: BTreeMap<TopicPartition, UploadBacklog>,
+    /// See [`Uploads::oldest_epochs`](super::Uploads::oldest_epochs).
+    pub(crate) upload_epochs: BTreeMap<TopicPartition, LeaderEpoch>,
     pub(crate) remote_bytes: BTreeMap<TopicPartition, u64>,
     pub(crate) loss_searches: LossSearches,
     pub(crate) block_checks: SavedChecks,

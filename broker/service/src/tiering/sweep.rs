@@ -16,7 +16,10 @@
 //!
 //! Such an object is never needed again, so a late request or a deposed controller does no harm. Of
 //! the catalogs and of the copies of the schemas, the newest few stay. Unknown folders are only
-//! counted. Reads no clock and starts no task.
+//! counted.
+//!
+//! The object with the log start loses its deleted records, by the same rules. A temporary file is
+//! deleted once two sweeps have seen it. Reads no clock and starts no task.
 
 mod partition;
 
@@ -25,19 +28,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
-use thalweg_protocol::{PartitionIndex, TimestampMs, TopicId, TopicPartition};
+use thalweg_protocol::{Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition};
 use thalweg_safeguards::invariant;
 use thalweg_safeguards::invariants::Violation;
-use thalweg_storage::object::{CATALOG_FOLDER, ObjectName, SCHEMAS_FOLDER};
-use thalweg_tiering::{Objects, Store, StoreError, object_names};
+use thalweg_storage::object::{
+    CATALOG_FOLDER, ObjectName, SCHEMAS_FOLDER, Thinning, partition_folder,
+};
+use thalweg_tiering::{Chain, Objects, RemoteError, Store, StoreError};
 
 #[cfg(test)]
 pub(super) use self::partition::is_decided;
-use thalweg_cluster::{Catalog, CatalogName, ControllerRequest, Image, Ownership};
+use thalweg_cluster::{Catalog, CatalogName, ControllerRequest, ErasedCopy, Image, Ownership};
 
 use self::partition::{Examined, examine};
 use super::catalogs::{find_ownership, names_in, read_catalog, store_catalog};
 use super::take_overs::TakeOvers;
+use super::thinning::{ObjectThinner, ThinningThread};
 
 /// The number of catalogs, and of copies of the schemas, that stay up to the catalog of a sweep.
 pub const VERSIONS_KEPT: usize = 4;
@@ -47,18 +53,41 @@ const BATCH_MAX: usize = 256;
 
 const DELETIONS_AT_ONCE: usize = 8;
 
+/// The metadata version from which all brokers can read an object that is rewritten meanwhile.
+const REWRITES_SINCE: u16 = 9;
+
 #[derive(Clone, Copy, Debug)]
 pub struct SweepOptions {
     /// How long nothing is deleted after a take-over.
     pub hold: Duration,
     /// Every so many sweeps list a partition even if it can have no needless objects.
     pub listing_period: usize,
+    pub thread: ThinningThread,
+}
+
+/// The part of the store that a sweep visits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SweepScope {
+    All,
+    /// The partitions whose orders wait for the store. Such a sweep needs no delay.
+    Orders,
+}
+
+impl SweepScope {
+    /// The partitions of [`Orders`](Self::Orders).
+    pub fn ordered(image: &Image) -> impl Iterator<Item = TopicPartition> {
+        let partitions = image.erasures().orders().map(|(topic_partition, _)| topic_partition);
+        partitions.filter(|partition| image.awaited_copies(*partition).contains(&ErasedCopy::Store))
+    }
 }
 
 /// The result of a sweep.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sweep {
     pub deleted_objects: u64,
+    /// The objects that have lost their deleted records, and their new size.
+    pub rewritten_objects: u64,
+    pub rewritten_bytes: u64,
     /// Objects that the catalog lists, and that the store lacks.
     pub missing_objects: u64,
     /// The partitions of the missing objects.
@@ -92,6 +121,13 @@ pub struct Sweeper {
     was_held: bool,
     /// The partitions in which the last sweep has left nothing to do.
     examined: BTreeMap<TopicPartition, Examined>,
+    /// Whether the metadata version allowed rewrites when the current or last sweep began.
+    may_rewrite: bool,
+    /// The catalogs from which sweeps for orders have worked. An older catalog lists objects that
+    /// they have deleted.
+    ahead: BTreeMap<TopicPartition, CatalogName>,
+    /// The temporary files in the last listing of each partition that had any.
+    temporary: BTreeMap<TopicPartition, Vec<String>>,
 }
 
 impl Sweeper {
@@ -101,6 +137,9 @@ impl Sweeper {
             take_overs: TakeOvers::default(),
             was_held: false,
             examined: BTreeMap::new(),
+            may_rewrite: false,
+            ahead: BTreeMap::new(),
+            temporary: BTreeMap::new(),
         }
     }
 
@@ -127,6 +166,7 @@ impl Sweeper {
         catalog: &'a Catalog,
         image: &'a (dyn Fn() -> Arc<Image> + Sync),
         now: Option<TimestampMs>,
+        scope: SweepScope,
     ) -> BoxFuture<'a, Sweep> {
         Box::pin(async move {
             let is_held = match self.hold_end(&**objects.store(), catalog.label().name).await {
@@ -135,13 +175,20 @@ impl Sweeper {
                     return Sweep { problem: Some(error.to_string()), ..Sweep::default() };
                 }
             };
-            if std::mem::replace(&mut self.was_held, is_held) != is_held {
+            let may_rewrite = image().metadata_version() >= REWRITES_SINCE;
+            if (self.was_held, self.may_rewrite) != (is_held, may_rewrite) {
                 self.examined.clear();
             }
+            self.was_held = is_held;
+            self.may_rewrite = may_rewrite;
             let batch = Vec::new();
             let mut run =
                 Run { sweeper: self, objects, catalog, image, batch, result: Sweep::default() };
-            if let Err(problem) = run.sweep_store().await {
+            let swept = match scope {
+                SweepScope::All => run.sweep_store().await,
+                SweepScope::Orders => run.sweep_ordered().await,
+            };
+            if let Err(problem) = swept {
                 run.result.problem = Some(problem);
             }
             for deletion in std::mem::take(&mut run.batch) {
@@ -153,7 +200,7 @@ impl Sweeper {
 
     /// Holds after each sweep. Visits all partitions, so only tests and the simulator call it.
     pub fn check_invariants(&self) -> Result<(), Violation> {
-        let SweepOptions { hold, listing_period } = self.options;
+        let SweepOptions { hold, listing_period, .. } = self.options;
         let has_hold = self.take_overs.hold_end(hold).is_some();
         invariant!(has_hold || !self.was_held, "only a take-over holds the sweep", hold);
         for (topic_partition, examined) in &self.examined {
@@ -189,6 +236,7 @@ impl Run<'_> {
         self.sweeper
             .examined
             .retain(|topic_partition, _| saved.partition(*topic_partition).is_some());
+        self.sweeper.ahead.retain(|_, name| *name > self.catalog.label().name);
         self.sweep_versions(CATALOG_FOLDER).await?;
         // The whole folder of a tiered topic may be missing.
         let mut topics: BTreeSet<_> = saved.tiered_topics().map(|topic| topic.id).collect();
@@ -202,6 +250,17 @@ impl Run<'_> {
         }
         for topic in topics {
             self.sweep_topic(topic).await?;
+        }
+        self.flush().await
+    }
+
+    async fn sweep_ordered(&mut self) -> Result<(), String> {
+        self.check_ownership().await?;
+        let ordered: Vec<_> = SweepScope::ordered(&(self.image)()).collect();
+        for topic_partition in ordered {
+            self.sweeper.examined.remove(&topic_partition);
+            self.sweeper.ahead.insert(topic_partition, self.catalog.label().name);
+            self.sweep_partition(topic_partition).await?;
         }
         self.flush().await
     }
@@ -237,7 +296,9 @@ impl Run<'_> {
         let saved = self.catalog.image();
         if let Some(topic) = saved.topic(id) {
             for topic_partition in topic.partition_ids() {
-                self.sweep_partition(topic_partition).await?;
+                if !self.sweeper.ahead.contains_key(&topic_partition) {
+                    self.sweep_partition(topic_partition).await?;
+                }
             }
         } else if saved.was_deleted(id) {
             self.sweep_deleted(id).await?;
@@ -254,11 +315,10 @@ impl Run<'_> {
         for index in store.list(&topic.to_string()).await.map_err(in_words)?.folders {
             let Ok(index) = index.parse() else { continue };
             let topic_partition = TopicPartition::new(topic, PartitionIndex::new(index));
-            self.delete_objects(
-                topic_partition,
-                object_names(store, topic_partition).await.map_err(in_words)?,
-            )
-            .await?;
+            let listing = store.list(&partition_folder(topic_partition)).await.map_err(in_words)?;
+            self.delete_objects(topic_partition, listing.object_sizes().into_keys().collect())
+                .await?;
+            self.delete_temporary(topic_partition, listing.temporary).await?;
         }
         Ok(())
     }
@@ -272,11 +332,79 @@ impl Run<'_> {
         self.result.incomplete.extend((findings.missing_objects > 0).then_some(topic_partition));
         self.result.problem = findings.problem.or(self.result.problem.take());
         self.sweeper.examined.extend(findings.examined.map(|examined| (topic_partition, examined)));
-        let deleted = self.delete_objects(topic_partition, findings.needless).await;
-        if deleted.is_err() {
+        let swept = async {
+            self.delete_objects(topic_partition, findings.needless).await?;
+            self.delete_temporary(topic_partition, findings.temporary).await?;
+            match findings.to_thin {
+                Some(chain) => self.thin_first(&chain).await,
+                None => Ok(()),
+            }
+        };
+        let swept = swept.await;
+        if swept.is_err() {
             self.sweeper.examined.remove(&topic_partition);
         }
-        deleted
+        swept
+    }
+
+    /// Removes the records below the log start from the first object.
+    async fn thin_first(&mut self, chain: &Chain) -> Result<(), String> {
+        let Sweeper { was_held, may_rewrite, options, .. } = *self.sweeper;
+        if was_held || !may_rewrite || chain.log_start == Offset::ZERO {
+            return Ok(());
+        }
+        let partition = chain.partition;
+        let first = match self.objects.find(chain, chain.log_start).await {
+            Ok(trailer) => trailer.object,
+            Err(RemoteError::Store(error)) => return Err(in_words(error)),
+            // The comparison with the listing reports a missing object.
+            Err(_) => return Ok(()),
+        };
+        if self.sweeper.take_overs.spares_part(partition, &first.name) {
+            return Ok(());
+        }
+        let thinning = Thinning::below(chain.log_start);
+        let thinner =
+            ObjectThinner { objects: self.objects, partition, thinning, thread: options.thread };
+        let thinned = match thinner.has_named(&first).await {
+            Ok(false) => return Ok(()),
+            Ok(true) => {
+                self.check_ownership().await?;
+                thinner.rewrite(&first).await
+            }
+            Err(error) => Err(error),
+        };
+        match thinned {
+            Ok(bytes) => {
+                self.result.rewritten_objects += u64::from(bytes.is_some());
+                self.result.rewritten_bytes += bytes.unwrap_or(0);
+            }
+            Err(RemoteError::Store(error)) if error.is_transient() => return Err(in_words(error)),
+            Err(error) => {
+                self.result.problem = Some(format!("deleted records stay in the store: {error}"));
+                self.sweeper.examined.remove(&partition);
+            }
+        }
+        Ok(())
+    }
+
+    /// A file that is new since the last listing may belong to a write that is under way.
+    async fn delete_temporary(
+        &mut self,
+        topic_partition: TopicPartition,
+        files: Vec<String>,
+    ) -> Result<(), String> {
+        let earlier = self.sweeper.temporary.remove(&topic_partition).unwrap_or_default();
+        let (old, new): (Vec<_>, Vec<_>) = files.into_iter().partition(|it| earlier.contains(it));
+        if !new.is_empty() {
+            self.sweeper.examined.remove(&topic_partition);
+            self.sweeper.temporary.insert(topic_partition, new);
+        }
+        for file in old {
+            let key = format!("{}/{file}", partition_folder(topic_partition));
+            self.delete(Deletion { key, partition: Some(topic_partition) }).await?;
+        }
+        Ok(())
     }
 
     async fn delete_objects(
@@ -362,7 +490,11 @@ mod tests {
     #[should_panic(expected = "only a take-over holds the sweep")]
     fn hold_without_a_take_over_is_a_violation() {
         panic_on_this_thread();
-        let options = SweepOptions { hold: Duration::from_secs(1), listing_period: 1 };
+        let options = SweepOptions {
+            hold: Duration::from_secs(1),
+            listing_period: 1,
+            thread: ThinningThread::Current,
+        };
         Sweeper { was_held: true, ..Sweeper::new(options) }.check_invariants().unwrap();
     }
 }

@@ -120,6 +120,12 @@ impl TakeOvers {
         spared.any(|spared| name.epoch <= spared.epoch && spared.offsets.contains(&name.end))
     }
 
+    /// Whether some records of the object were deleted while the cluster did not own the store.
+    pub(super) fn spares_part(&self, topic_partition: TopicPartition, name: &ObjectName) -> bool {
+        let mut spared = self.spared.get(&topic_partition).into_iter().flatten();
+        spared.any(|spared| name.epoch <= spared.epoch && name.first.next() < spared.offsets.end)
+    }
+
     pub(super) fn check_invariants(&self) -> Result<(), Violation> {
         let Self { era, time, .. } = *self;
         let is_empty = time.is_none() && self.kept_catalogs.is_empty() && self.spared.is_empty();

@@ -19,7 +19,7 @@ use thalweg_protocol::{
 use thalweg_runtime::{ManualClock, Monotonic};
 use thalweg_safeguards::defects::Defect;
 use thalweg_safeguards::invariants::panic_on_this_thread;
-use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef};
+use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef, Thinning};
 use thalweg_storage::{Head, RetentionLimits};
 
 use super::catalogs::{CatalogStep, CatalogWriter};
@@ -55,6 +55,7 @@ fn waiting_partitions(partitions: i32, backlog_bytes: u64) -> Vec<UploadFacts> {
         directory: DirectoryId::from_bytes([u8::from(index > 2); 16]),
         epoch: LeaderEpoch::new(3),
         head: Head::at(Offset::ZERO),
+        erased: None,
         is_enabled: true,
         pending_markers: Vec::new(),
         local_start: Offset::ZERO,
@@ -219,6 +220,7 @@ async fn backlog_is_measured_only_after_a_change() {
         epoch: LeaderEpoch::FIRST,
         head: None,
         pending_markers: Vec::new(),
+        erased: None,
         settings,
     };
     // The paused clock does not advance while a blocking thread works.
@@ -239,6 +241,7 @@ fn old_image_does_not_raise_the_log_start() {
         epoch: LeaderEpoch::FIRST,
         head: None,
         pending_markers: Vec::new(),
+        erased: None,
         settings,
     };
     let round =
@@ -256,7 +259,7 @@ fn deleted_records_are_not_stored_as_a_lost_range() {
         name_random: 7,
         earlier: ObjectList::default(),
         pending_markers: Vec::new(),
-        log_start: Offset::ZERO,
+        thinning: Thinning::below(Offset::ZERO),
         limits: ObjectLimits::default(),
     };
     assert!(order.build(&leader).unwrap().object.is_gap());

@@ -25,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::time::Duration;
 
-use thalweg_protocol::{DirectoryId, TopicPartition};
+use thalweg_protocol::{DirectoryId, LeaderEpoch, TopicPartition};
 use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_safeguards::invariant;
 use thalweg_safeguards::invariants::Violation;
@@ -113,6 +113,7 @@ pub enum UploadStep {
 /// A step that is under way.
 #[derive(Clone, Copy, Debug)]
 struct Running {
+    epoch: LeaderEpoch,
     bytes: usize,
     /// The log directory and the start of a build.
     build: Option<(DirectoryId, Monotonic)>,
@@ -230,7 +231,7 @@ impl Uploads {
         self.last_job += 1;
         let job = UploadJob { partition: topic_partition, number: self.last_job };
         let build = matches!(wish, Wish::Build { .. }).then_some((partition.directory(), now));
-        self.running.insert(job, Running { bytes: wish.bytes(), build });
+        self.running.insert(job, Running { epoch: partition.epoch(), bytes: wish.bytes(), build });
         self.changed.insert(topic_partition);
         Some(partition.start(wish, job, self.options.limits, random))
     }
@@ -323,6 +324,21 @@ impl Uploads {
             // The objects since the last check may have gone to a folder that was not mounted.
             self.partitions.values_mut().for_each(PartitionUploads::forget_objects);
         }
+    }
+
+    /// For each partition, the oldest leader epoch of which an object may still be sent to the
+    /// store.
+    pub fn oldest_epochs(&self) -> BTreeMap<TopicPartition, LeaderEpoch> {
+        let mut epochs: BTreeMap<_, _> = self
+            .partitions
+            .iter()
+            .map(|(partition, uploads)| (*partition, uploads.epoch()))
+            .collect();
+        for (job, running) in &self.running {
+            let oldest = epochs.entry(job.partition).or_insert(running.epoch);
+            *oldest = running.epoch.min(*oldest);
+        }
+        epochs
     }
 
     pub fn backlogs(&self, now: Monotonic) -> BTreeMap<TopicPartition, UploadBacklog> {

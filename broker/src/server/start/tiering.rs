@@ -61,6 +61,7 @@ impl BrokerParts {
             table: Arc::clone(&self.table),
             metadata: self.membership.metadata.clone(),
             objects: self.cache.as_ref().map(|cache| cache.objects().clone()),
+            cache: self.cache.clone(),
             clock: Arc::clone(&self.listening.clock),
             metrics: Arc::clone(&self.listening.metrics.tiering),
             upload_metrics: self.listening.metrics.background(BackgroundWork::Uploads),

@@ -5,3 +5,5 @@ mod catalogs;
 mod describe;
 mod store;
 mod verify;
+
+pub(super) use store::check_erasure;

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use thalweg_cluster::{CatalogName, KnownCatalog, StoreProblem};
-use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::DescribedCatalog;
+use thalweg_protocol::{ErrorCode, TopicPartition};
 use thalweg_tiering::{Objects, StoreError};
 use tokio::time::Instant;
 
 use crate::api::{Failure, Services};
+use crate::tiering::{StoreWait, check_erasable};
 
 /// After this time a request that reads many objects begins no further object.
 const STEP_MAX: Duration = Duration::from_secs(2);
@@ -39,6 +40,25 @@ pub(super) async fn in_time<T>(
         );
         Err(Failure::new(ErrorCode::InvalidConfig, message))
     })
+}
+
+/// Refuses an erasure in a tiered partition if the store could not confirm it.
+pub(in crate::api) async fn check_erasure(
+    services: &Services,
+    partition: TopicPartition,
+    timeout: Duration,
+) -> Result<(), Failure> {
+    let image = || services.metadata.image();
+    if !image().topic(partition.topic).is_some_and(|topic| topic.is_tiered()) {
+        return Ok(());
+    }
+    let refused = |reason: StoreWait| {
+        let message =
+            format!("no records are erased, because the topic is tiered: {}", reason.detail);
+        Failure::new(ErrorCode::InvalidConfig, message)
+    };
+    let objects = objects(services)?;
+    in_time(timeout, async { check_erasable(objects, &image).await.map_err(refused) }).await
 }
 
 pub(super) fn described(catalog: KnownCatalog) -> DescribedCatalog {

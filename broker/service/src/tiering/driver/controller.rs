@@ -5,6 +5,7 @@
 //! written catalog through a channel; `None` there cancels the sweep.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use thalweg_cluster::Catalog;
 use thalweg_metrics::amount;
@@ -12,14 +13,19 @@ use thalweg_runtime::run_blocking;
 use thalweg_safeguards::MutexExt;
 use thalweg_tiering::Objects;
 use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until};
 
 use super::options::TieringOptions;
 use crate::tiering::catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
-use crate::tiering::sweep::{Sweep, SweepOptions, Sweeper};
+use crate::tiering::sweep::{Sweep, SweepOptions, SweepScope, Sweeper};
+use crate::tiering::thinning::ThinningThread;
 
 /// With hourly sweeps, each partition is listed once a day. That finds missing objects, and those
 /// of failed uploads.
 const LISTING_PERIOD: usize = 24;
+
+/// The longest time between two looks for orders.
+const ORDERS_TICK_MAX: Duration = Duration::from_secs(10);
 
 const STALLED: &str =
     "the leader of _schemas has not stored the schemas of its records; see `thalweg cluster check`";
@@ -92,7 +98,10 @@ fn report_catalog(options: &TieringOptions, error: Option<String>) {
 pub(super) async fn sweep_store(options: TieringOptions, mut written: watch::Receiver<Written>) {
     let Some(objects) = &options.objects else { return };
     let hold = options.config.tiering.take_over_hold_ms.duration();
-    let new_sweeper = || Sweeper::new(SweepOptions { hold, listing_period: LISTING_PERIOD });
+    let thread = ThinningThread::Blocking;
+    let new_sweeper =
+        || Sweeper::new(SweepOptions { hold, listing_period: LISTING_PERIOD, thread });
+    let newest = written.clone();
     let mut sweeper = new_sweeper();
     loop {
         let last = written.wait_for(Option::is_some).await.ok().and_then(|last| last.clone());
@@ -103,9 +112,12 @@ pub(super) async fn sweep_store(options: TieringOptions, mut written: watch::Rec
             if let Ok(end) = sweeper.hold_end(&**objects.store(), catalog.label().name).await {
                 options.report.locked().hold_end = end;
             }
-            tokio::time::sleep(options.config.tiering.sweep_delay_ms.duration()).await;
+            let due = Instant::now() + options.config.tiering.sweep_delay_ms.duration();
+            sweep_for_orders(&options, objects, &mut sweeper, &newest, due).await;
             let now = options.clock.expiry_time();
-            sweeper.sweep(objects, &catalog, &|| options.metadata.image(), now).await
+            sweeper
+                .sweep(objects, &catalog, &|| options.metadata.image(), now, SweepScope::All)
+                .await
         };
         let withdrawn = async { drop(written.wait_for(Option::is_none).await) };
         let swept = tokio::select! {
@@ -127,13 +139,57 @@ pub(super) async fn sweep_store(options: TieringOptions, mut written: watch::Rec
     }
 }
 
+/// Until the time `due`, sweeps the partitions whose orders wait for the store, from the newest
+/// catalog. The delay protects only readers of older catalogs, and an erasure is worth more.
+async fn sweep_for_orders(
+    options: &TieringOptions,
+    objects: &Objects,
+    sweeper: &mut Sweeper,
+    newest: &watch::Receiver<Written>,
+    due: Instant,
+) {
+    let tick = options.config.tiering.interval_ms.duration().min(ORDERS_TICK_MAX);
+    loop {
+        sleep_until(due.min(Instant::now() + tick)).await;
+        if Instant::now() >= due {
+            return;
+        }
+        let image = || options.metadata.image();
+        let catalog = newest.borrow().clone();
+        let Some(catalog) = catalog.filter(|_| SweepScope::ordered(&image()).next().is_some())
+        else {
+            continue;
+        };
+        let now = options.clock.expiry_time();
+        let swept = sweeper.sweep(objects, &catalog, &image, now, SweepScope::Orders).await;
+        count_changes(options, &swept);
+        if let Some(report) = swept.report(&image()) {
+            options.submit(report).await;
+        }
+        if let Some(problem) = &swept.problem {
+            let is_new = options.is_new_fault("sweep", problem);
+            thalweg_runtime::warn_or_debug!(
+                is_new,
+                problem,
+                "the sweep for an erasure is incomplete"
+            );
+        }
+    }
+}
+
+fn count_changes(options: &TieringOptions, swept: &Sweep) {
+    options.metrics.swept_objects.increment(swept.deleted_objects);
+    options.metrics.rewritten_objects.increment(swept.rewritten_objects);
+    options.metrics.rewritten_bytes.increment(swept.rewritten_bytes);
+}
+
 async fn report_sweep(options: &TieringOptions, swept: Sweep) {
     if let Some(report) = swept.report(&options.metadata.image()) {
         options.submit(report).await;
     }
     let metrics = &options.metrics;
     metrics.sweeps.increment(1);
-    metrics.swept_objects.increment(swept.deleted_objects);
+    count_changes(options, &swept);
     metrics.missing_objects.set(amount(swept.missing_objects));
     metrics.unknown_folders.set(amount(swept.unknown_folders));
     if let Some(problem) = &swept.problem {

@@ -7,6 +7,7 @@ mod confirmation;
 mod controller;
 mod damage;
 mod directory_reads;
+mod eraser;
 mod led_updates;
 mod loss_search;
 mod mender;

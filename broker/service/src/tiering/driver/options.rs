@@ -11,7 +11,7 @@ use thalweg_partition::PartitionTable;
 use thalweg_problems::Readiness;
 use thalweg_runtime::Clock;
 use thalweg_runtime::log_rate_limiter::LogRateLimiter;
-use thalweg_tiering::Objects;
+use thalweg_tiering::{Cache, Objects};
 use tokio::sync::watch;
 use tokio::time::{Interval, MissedTickBehavior};
 
@@ -29,6 +29,8 @@ pub struct TieringOptions {
     pub metadata: MetadataHandle,
     /// `None` without `tiering.url`.
     pub objects: Option<Objects>,
+    /// Has the same objects.
+    pub cache: Option<Cache>,
     pub clock: Arc<dyn Clock>,
     pub metrics: Arc<TieringMetrics>,
     pub upload_metrics: BackgroundMetrics,

@@ -10,6 +10,7 @@ use super::catalog_damage::recheck_catalog;
 use super::confirmation::confirm_expired;
 use super::controller::{sweep_store, write_catalogs};
 use super::damage::recheck_damage;
+use super::eraser::{drop_cached_records, erase_in_store};
 use super::led_updates::send_led_updates;
 use super::loss_search::search_losses;
 use super::mender::mend_store;
@@ -29,6 +30,8 @@ pub fn tasks(
         ("updates of tiered partitions", send_led_updates(options.clone(), led).boxed()),
         ("uploads", upload(options.clone(), updates.clone()).boxed()),
         ("mending of the store", mend_store(options.clone(), updates.clone()).boxed()),
+        ("erasure in the store", erase_in_store(options.clone(), updates.clone()).boxed()),
+        ("cleaning of the store's cache", drop_cached_records(options.clone()).boxed()),
         ("checks for local retention", confirm_expired(options.clone(), updates.clone()).boxed()),
         ("checks of damaged objects", recheck_damage(options.clone()).boxed()),
         ("checks of the newest catalog", recheck_catalog(options.clone()).boxed()),

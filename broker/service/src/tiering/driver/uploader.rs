@@ -81,7 +81,9 @@ async fn observe(
     let backlogs = uploads.backlogs(now);
     metrics.backlog_bytes.set(amount(backlogs.values().map(|it| it.bytes).sum()));
     metrics.backlog_seconds.set(backlogs.values().map(|it| it.age).max().unwrap_or_default());
-    options.report.locked().backlogs = backlogs;
+    let mut report = options.report.locked();
+    report.backlogs = backlogs;
+    report.upload_epochs = uploads.oldest_epochs();
 }
 
 async fn execute(options: &TieringOptions, step: UploadStep) -> Done {
@@ -113,7 +115,7 @@ async fn store(
 ) -> Result<(), String> {
     let metrics = &options.metrics;
     let name = built.object.name;
-    if let Err(error) = objects.upload(built).await {
+    if let Err(error) = objects.writer().upload(built).await {
         metrics.upload_failures.increment(1);
         let is_new = options.is_new_fault("upload", &error);
         thalweg_runtime::warn_or_debug!(is_new, %error, "an upload has failed; trying again");

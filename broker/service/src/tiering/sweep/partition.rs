@@ -15,8 +15,8 @@ use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_safeguards::invariant;
 use thalweg_safeguards::invariants::Violation;
 use thalweg_storage::Head;
-use thalweg_storage::object::{ObjectName, ObjectRef};
-use thalweg_tiering::{Chain, Objects, RemoteError, StoreError, is_loss_mark, object_sizes};
+use thalweg_storage::object::{ObjectName, ObjectRef, partition_folder};
+use thalweg_tiering::{Chain, Objects, RemoteError, StoreError, is_loss_mark};
 
 const OBJECTS_PER_REQUEST: usize = 1_000;
 
@@ -59,6 +59,10 @@ impl Examined {
 #[derive(Debug, Default)]
 pub(super) struct SweepFindings {
     pub(super) needless: Vec<ObjectName>,
+    /// The temporary files in the partition's folder.
+    pub(super) temporary: Vec<String>,
+    /// The chain, if its first object may have deleted records.
+    pub(super) to_thin: Option<Chain>,
     pub(super) missing_objects: u64,
     pub(super) problem: Option<String>,
     /// `None` if the next sweep must list the partition.
@@ -81,9 +85,16 @@ pub(super) async fn examine(
         && let Some(needless) = expired_since(objects, topic_partition, &last.head, &head).await
     {
         let examined = Some(Examined { head, sweeps: last.sweeps + 1, ..last });
-        return Ok(SweepFindings { needless, examined, ..SweepFindings::default() });
+        // Retention deletes whole objects, which leaves nothing to thin.
+        let is_whole = match needless.last() {
+            Some(expired) => expired.end == head.log_start,
+            None => last.head.log_start == head.log_start,
+        };
+        let to_thin = Chain::of(topic_partition, &head).filter(|_| !is_whole);
+        return Ok(SweepFindings { needless, to_thin, examined, ..SweepFindings::default() });
     }
-    let sizes = object_sizes(&**objects.store(), topic_partition).await?;
+    let listing = objects.store().list(&partition_folder(topic_partition)).await?;
+    let sizes = listing.object_sizes();
     let mut names: Vec<_> = sizes.keys().copied().collect();
     let listed = names.len();
     names.retain(|name| is_decided(name, epoch, &head));
@@ -105,6 +116,8 @@ pub(super) async fn examine(
         }
     }
     findings.needless.extend(names);
+    findings.temporary = listing.temporary;
+    findings.to_thin = Chain::of(topic_partition, &head);
     let is_complete = findings.missing_objects == 0 && findings.problem.is_none();
     findings.examined = is_complete.then_some(Examined { epoch, head, sweeps: 1, listed });
     Ok(findings)

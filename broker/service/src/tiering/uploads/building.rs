@@ -5,11 +5,13 @@
 //! For offsets that no replica has, the object is a [lost range](crate::tiering::losses).
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use thalweg_partition::Partition;
+use thalweg_protocol::erasure::ErasedOffsets;
 use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset, TopicName, TopicPartition};
 use thalweg_storage::object::{
-    BuiltObject, ObjectLimits, ObjectList, ObjectRequest, PendingMarker,
+    BuiltObject, ObjectLimits, ObjectList, ObjectRequest, PendingMarker, Thinning,
 };
 use thalweg_storage::{Head, ReadError};
 
@@ -23,6 +25,8 @@ pub struct UploadFacts {
     pub epoch: LeaderEpoch,
     pub head: Head,
     pub pending_markers: Vec<PendingMarker>,
+    /// The offsets of the partition's order.
+    pub erased: Option<Arc<ErasedOffsets>>,
     /// False if the topic has stopped its uploads.
     pub is_enabled: bool,
     pub local_start: Offset,
@@ -55,6 +59,7 @@ impl UploadFacts {
             epoch: led.epoch,
             head: led.head?,
             pending_markers: led.pending_markers.clone(),
+            erased: led.erased.clone(),
             is_enabled: led.settings.uploads,
             uploadable_end: led.partition.uploadable_end(),
             local_start: led.partition.reader().local_start(),
@@ -79,7 +84,8 @@ pub struct BuildOrder {
     pub earlier: ObjectList,
     /// Those of the previous object.
     pub pending_markers: Vec<PendingMarker>,
-    pub log_start: Offset,
+    /// The records that are left out.
+    pub thinning: Thinning,
     pub limits: ObjectLimits,
 }
 
@@ -125,7 +131,7 @@ impl BuildOrder {
             random: self.name_random,
             earlier: &self.earlier,
             pending_markers: &self.pending_markers,
-            log_start: self.log_start,
+            thinning: &self.thinning,
             limits: self.limits,
         }
     }

@@ -19,7 +19,9 @@ use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_safeguards::invariant;
 use thalweg_safeguards::invariants::Violation;
 use thalweg_storage::Head;
-use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef, PendingMarker};
+use thalweg_storage::object::{
+    BuiltObject, ObjectLimits, ObjectList, ObjectRef, PendingMarker, Thinning,
+};
 use thalweg_tiering::Chain;
 
 use super::arrivals::Arrivals;
@@ -231,7 +233,7 @@ impl PartitionUploads {
             name_random,
             earlier: self.earlier.clone().unwrap_or_default(),
             pending_markers: last_markers.unwrap_or(&facts.pending_markers).clone(),
-            log_start: facts.head.log_start,
+            thinning: Thinning { log_start: facts.head.log_start, erased: facts.erased.clone() },
             limits,
         };
         if planted(Defect::ReuseObjectNames) {
