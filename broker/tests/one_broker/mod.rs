@@ -11,6 +11,7 @@ mod cold;
 mod compaction;
 mod consumers;
 pub mod disk_moves;
+mod erasure;
 mod find;
 mod groups;
 mod large_batches;

@@ -11,7 +11,8 @@ use thalweg_protocol::kafka::alter_share_group_offsets::{
 use thalweg_protocol::mirror::MIGRATION_TOPIC;
 use thalweg_protocol::native::{self, AccessChange, AlterAccessRequest, ConfigChange};
 use thalweg_protocol::{
-    ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicId, kafka,
+    ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicId,
+    kafka,
 };
 
 use super::setup::{FIRST, RightsSetup, allow, commit, create, init, produce, share_fetch};
@@ -56,6 +57,25 @@ async fn changes_of_a_topic_have_old_and_new_values() {
         ),
     ];
     assert_eq!(changes[1..], expected);
+}
+
+#[tokio::test]
+async fn erasure_is_audited_with_its_offsets() {
+    let mut setup = RightsSetup::start(AccessMode::Enforce).await;
+    let topic = setup.topic("orders").await;
+    let range = native::RangeToErase {
+        start: Offset::ZERO,
+        end: Offset::new(1),
+        leader_epoch: LeaderEpoch::UNCHECKED,
+    };
+    for validate_only in [true, false] {
+        let ranges = vec![range];
+        let request =
+            native::EraseRecordsRequest { topic, partition: FIRST, ranges, validate_only };
+        setup.admin.native(&request).await.unwrap();
+    }
+    let changes = setup.audited_changes("topic:orders").await;
+    assert_eq!(changes[1..], ["erase the records of partition 0 at offsets 0"]);
 }
 
 #[tokio::test]

@@ -82,6 +82,19 @@ fn records() -> Vec<RightsRow> {
         })
         .or((Delete, Cluster))
         .by_id(),
+        native(&[(Delete, Topic), (Read, Topic)], |it| n::EraseRecordsRequest {
+            topic: it.id,
+            partition: FIRST,
+            ranges: Vec::new(),
+            validate_only: false,
+        })
+        .or((Delete, Cluster))
+        .by_id(),
+        native(&[(Describe, Topic)], |it| n::DescribeErasuresRequest {
+            topics: vec![it.id],
+            lists_leftovers: true,
+        })
+        .by_id(),
         native(&[(Describe, Topic)], move |it| compact(it.id, false)).by_id(),
         native(&[(Alter, Topic)], move |it| compact(it.id, true)).by_id(),
         native(&[(Write, Topic)], |_| init(None)).or((IdempotentWrite, Cluster)).on_any_topic(),
