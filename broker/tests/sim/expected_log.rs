@@ -53,6 +53,8 @@ pub struct ExpectedLog {
     pub may_lose: bool,
     /// The topic is or was a mirror, so some offsets may have no record.
     pub may_have_gaps: bool,
+    /// The records that an operator has tried to erase, by offset and leader epoch.
+    pub erased: BTreeMap<(i64, LeaderEpoch), Record>,
     /// The committed end when the topic was last seen as `replicated`.
     unsynced_end: usize,
     /// Records below this offset were committed by a `synced` topic, so no election may lose them.

@@ -246,7 +246,7 @@ impl Invariants {
         ensure(expected.may_have_gaps || log_start.get() <= expected.released, || {
             format!("the records below {log_start} are deleted without a command or retention")
         })?;
-        observed.follow_log(partition)?;
+        observed.follow_log(partition, &expected.erased)?;
         let entry =
             image.partition(topic_partition).filter(|entry| entry.leader == broker_of(index));
         let entry = entry.filter(|entry| partition.leads_in(entry.leader_epoch));
@@ -448,6 +448,12 @@ impl Invariants {
         let expected = self.expected.entry(topic_partition).or_default();
         expected.released = expected.released.max(below.get());
         expected.deleted = expected.deleted.max(usize::try_from(below.get()).unwrap());
+    }
+
+    /// An order may name these records, so replicas may lack them.
+    pub fn may_be_erased(&mut self, topic_partition: TopicPartition, records: &[Record]) {
+        let erased = &mut self.expected.entry(topic_partition).or_default().erased;
+        erased.extend(records.iter().map(|record| ((record.offset, record.epoch), *record)));
     }
 
     /// A leader may start over at this offset, without knowing the producers of the earlier

@@ -11,8 +11,8 @@
 //! run coordinators (`transactions`), run a queue (`queues`), have tiered topics (`tiering`), copy
 //! another cluster (`mirrors`), or combine some of these. `mixed` histories have all of them, and a
 //! schema registry (`schemas`). In any history, an operator may delete and restore topics
-//! (`trash`), and correct settings that remove records (`corrections`). Other histories have a
-//! topic that demands registered schemas (`validation`).
+//! (`trash`), correct settings that remove records (`corrections`), and erase records (`erasure`).
+//! Other histories have a topic that demands registered schemas (`validation`).
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -32,6 +32,7 @@ mod corrections;
 mod crashes;
 mod defects;
 mod disks;
+mod erasure;
 mod expected_log;
 mod faults;
 mod history;

@@ -1,5 +1,7 @@
 //! The records of one replica, as of the last check.
 
+use std::collections::BTreeMap;
+
 use thalweg_partition::{Partition, ReplicaDurability};
 use thalweg_protocol::{LeaderEpoch, Offset};
 use thalweg_storage::{BadRange, ReadError};
@@ -52,9 +54,18 @@ impl ObservedLog {
         *self = Self { start, counted_end, leader_state, ..Self::default() };
     }
 
-    /// Reads what has changed in the log since the last check.
-    pub fn follow_log(&mut self, partition: &Partition) -> CheckResult {
+    /// Reads what has changed in the log since the last check. The `erased` records count as present
+    /// where the log has their offsets and leader epochs.
+    pub fn follow_log(
+        &mut self,
+        partition: &Partition,
+        erased: &BTreeMap<(i64, LeaderEpoch), Record>,
+    ) -> CheckResult {
         let reader = partition.reader();
+        let erased_at = |offset: usize| {
+            let offset = i64::try_from(offset).unwrap();
+            erased.get(&(offset, reader.epoch_at(Offset::new(offset))?)).copied()
+        };
         if !self.damage.is_empty() && self.damage != reader.bad_ranges() {
             self.reread();
         }
@@ -85,17 +96,17 @@ impl ObservedLog {
             if let Err(ReadError::Corrupt { next_good, is_lost: false, .. }) = read
                 && next_good > from
             {
-                self.fill(usize::try_from(next_good.get()).unwrap());
+                self.fill_with(usize::try_from(next_good.get()).unwrap(), |_| None);
                 continue;
             }
             let read = read.map_err(|error| format!("cannot read its log: {error}"))?;
             let next = usize::try_from(read.next().get()).unwrap();
             let bytes = read.into_bytes();
             for record in records_of(&bytes).filter(|it| it.offset >= from.get()) {
-                self.fill(usize::try_from(record.offset).unwrap());
+                self.fill_with(usize::try_from(record.offset).unwrap(), erased_at);
                 self.records.push(Some(record));
             }
-            self.fill(next);
+            self.fill_with(next, erased_at);
             if next == usize::try_from(from.get()).unwrap() {
                 // A log on a failed disk can be read only up to its synced end.
                 let is_offline = partition.dir().is_offline();
@@ -139,9 +150,11 @@ impl ObservedLog {
         })
     }
 
-    fn fill(&mut self, to: usize) {
-        self.has_gaps |= to > self.records.len();
-        self.records.resize(self.records.len().max(to), None);
+    fn fill_with(&mut self, to: usize, missing: impl Fn(usize) -> Option<Record>) {
+        for record in (self.records.len()..to).map(missing) {
+            self.has_gaps |= record.is_none();
+            self.records.push(record);
+        }
     }
 
     pub fn compare(&mut self, committed: &[Record]) {

@@ -131,6 +131,9 @@ fn assert_not_vacuous(totals: &SimulationTotals, setup: Setup) {
         totals.assert_trash(count >= ALL_PURGES);
         totals.assert_occurred(&[Occurrence::PermittedRemoval, Occurrence::CorrectionDuringFault]);
     }
+    if setup.has_erasure {
+        totals.assert_occurred(&[Occurrence::ErasedSegment, Occurrence::EndedErasure]);
+    }
     if setup.has_validation {
         use Occurrence::{KnownSchemaInOutage, UncheckedBatch, UnknownSchema, ValidBatch};
         let expected = [ValidBatch, UnknownSchema, UncheckedBatch, KnownSchemaInOutage];
@@ -236,6 +239,18 @@ fn few_histories_with_the_trash() {
 #[ignore = "slow: runs long histories"]
 fn mixed_histories_with_the_trash() {
     run(0..6, Setup::mixed().with_trash()).assert_trash(false);
+}
+
+#[test]
+fn few_histories_with_erasures() {
+    let totals = run(1..4, Setup::default().with_erasure());
+    totals.assert_occurred(&[Occurrence::ErasedSegment, Occurrence::EndedErasure]);
+}
+
+#[test]
+#[ignore = "slow: runs long histories"]
+fn mixed_histories_with_erasures() {
+    run(0..3, Setup::mixed().with_erasure()).assert_occurred(&[Occurrence::EndedErasure]);
 }
 
 /// The test of `make sim-cluster`, which passes its variables on.

@@ -92,6 +92,9 @@ impl World {
             roles.push(self.begin_trash()?);
             roles.push(self.begin_corrections()?);
         }
+        if setup.has_erasure {
+            roles.extend(self.begin_erasures()?);
+        }
         self.start_clients(roles);
         let begin = later + Duration::from_millis(500);
         let has_spare_copies = self.topic.as_ref().is_some_and(TopicPlan::has_spare_copies);
@@ -198,6 +201,7 @@ impl World {
         self.end_operations();
         self.end_deletions();
         self.end_corrections();
+        self.end_erasures();
         self.end_tier_operations();
         self.end_migration_faults();
         self.align_clocks();
@@ -210,6 +214,7 @@ impl World {
         self.totals.recovery_max = self.now.saturating_sub(began);
         self.check_balance()?;
         self.check_records()?;
+        self.search_for_erased()?;
         self.judge_transactions()?;
         self.judge_migration()?;
         self.judge_queue()?;
@@ -249,6 +254,7 @@ impl World {
             && self.have_transactions_ended()
             && self.has_migration_ended()
             && self.has_restored_all()
+            && self.have_erasures_ended()
     }
 
     /// Describes the position of each replica and client, for the error message.
@@ -271,6 +277,9 @@ impl World {
                     partition.position()
                 )
                 .unwrap();
+                if let Some(wait) = partition.erasure().replica_wait() {
+                    writeln!(text, "  its erasure waits: {wait:?}").unwrap();
+                }
             }
             for offline in process.replicas.iter().flat_map(|it| it.table.offline()) {
                 writeln!(text, "  offline: {offline:?}").unwrap();

@@ -25,6 +25,8 @@ pub struct Setup {
     pub is_mixed: bool,
     /// Whether an operator deletes, restores and purges topics, and corrects settings.
     pub has_trash: bool,
+    /// Whether an operator erases records of a further topic.
+    pub has_erasure: bool,
     /// Whether a further topic demands the schemas of a registry. Combines with no other feature.
     pub has_validation: bool,
     pub driver_defect: Option<DriverDefect>,
@@ -61,17 +63,19 @@ impl Setup {
         ]
     }
 
-    /// The features that the environment asks for. The trash is used unless `NO_TRASH` is set.
+    /// The features that the environment asks for. The trash is used unless `NO_TRASH` is set, and
+    /// records are erased unless `NO_ERASURE` is.
     pub fn from_environment() -> Self {
         let is_set = |variable| std::env::var_os(variable).is_some_and(|it| !it.is_empty());
         let has_trash = !is_set("NO_TRASH");
+        let has_erasure = !is_set("NO_ERASURE");
         if is_set("VALIDATION") {
             return Self::validating();
         }
         if is_set("MIXED") {
-            return Self { has_trash, ..Self::mixed() };
+            return Self { has_trash, has_erasure, ..Self::mixed() };
         }
-        let mut setup = Self { has_trash, ..Self::default() };
+        let mut setup = Self { has_trash, has_erasure, ..Self::default() };
         for (variable, flag) in setup.flags() {
             *flag = is_set(variable);
         }
@@ -104,6 +108,10 @@ impl Setup {
 
     pub fn with_trash(self) -> Self {
         Self { has_trash: true, ..self }
+    }
+
+    pub fn with_erasure(self) -> Self {
+        Self { has_erasure: true, ..self }
     }
 
     /// In a search with tiered topics and no mirror, each third history has transactions, and each
@@ -143,6 +151,7 @@ impl Setup {
             words.extend(set.map(|(variable, _)| format!("{variable}=1")));
         }
         words.extend((!self.has_trash).then(|| "NO_TRASH=1".to_owned()));
+        words.extend((!self.has_erasure).then(|| "NO_ERASURE=1".to_owned()));
         words.join(" ")
     }
 }

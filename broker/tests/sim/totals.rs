@@ -44,6 +44,9 @@ pub enum Occurrence {
     PermittedRemoval,
     /// An operator has switched these removals off while a broker was paused or cut off.
     CorrectionDuringFault,
+    /// A replica has rewritten a segment for an erasure.
+    ErasedSegment,
+    EndedErasure,
     RepairInPlace,
     /// The records of another replica did not fit into a damaged log.
     RepairByNewCopy,

@@ -16,6 +16,7 @@ use crate::broker::{Process, ProcessContext, Replicas};
 use crate::client::{Client, ClientRole};
 use crate::corrections::Corrections;
 use crate::crashes::RetentionStep;
+use crate::erasure::ErasureScenario;
 use crate::faults::{Fault, FaultSchedule};
 use crate::history::History;
 use crate::invariants::{CheckResult, Invariants};
@@ -72,6 +73,8 @@ pub enum Event {
     UseTrash,
     /// A turn of the operator who corrects settings that remove records.
     Correct,
+    /// A round of an eraser, or a turn of the operator who erases records.
+    Erase,
 }
 
 impl Event {
@@ -131,6 +134,8 @@ pub struct World {
     pub trash: Option<TrashScenario>,
     /// `None` unless the removals in a partition are checked against its settings.
     pub corrections: Option<Corrections>,
+    /// `None` in a history without erasures.
+    pub erasures: Option<ErasureScenario>,
     pub clients: Vec<Client>,
     pub invariants: Invariants,
     lag_removals: LagRemovals,
@@ -218,6 +223,7 @@ impl World {
             migration: None,
             trash: None,
             corrections: None,
+            erasures: None,
             clients: Vec::new(),
             invariants: Invariants::default(),
             lag_removals: LagRemovals::default(),
@@ -264,6 +270,7 @@ impl World {
             Event::Migrate => self.migrate(),
             Event::UseTrash => self.use_trash(),
             Event::Correct => self.correct_settings(),
+            Event::Erase => self.erase(),
             Event::Vote => {
                 self.vote();
                 Ok(())
@@ -529,6 +536,7 @@ impl World {
         self.log_partitions(node, &before);
         checked?;
         self.check_trash(index)?;
+        self.check_erasures()?;
         self.follow_controller(index)?;
         self.check_transactions(index)?;
         self.check_tiering(index)?;

@@ -298,6 +298,20 @@ impl Process {
         }
     }
 
+    /// Runs a round of the eraser. Returns whether it has rewritten a segment.
+    pub fn erase(&mut self) -> bool {
+        let is_confirming = self.submissions.is_under_way(|it| *it == RequestPurpose::Erasure);
+        let Some(replicas) = self.replicas.as_mut().filter(|_| !is_confirming) else {
+            return false;
+        };
+        let round = replicas.eraser.round(&self.core.image(), &mut |_| true);
+        if !round.confirmations.is_empty() {
+            let request = ControllerRequest::ConfirmErasures { confirmations: round.confirmations };
+            self.submit(RequestPurpose::Erasure, &request);
+        }
+        round.has_rewritten
+    }
+
     /// Asks the controller for the log start of a deletion.
     pub fn raise_start(&mut self, raise: StartRaise) {
         self.submit(RequestPurpose::Heads, &ControllerRequest::RaiseStarts { raises: vec![raise] });

@@ -16,7 +16,7 @@ use thalweg_partition::{
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use thalweg_runtime::{Clock, GuardedClock, Monotonic};
 use thalweg_service::replication::{
-    Assignment, AssignmentOptions, IsrReporter, LogReports, SyncedEnd,
+    Assignment, AssignmentOptions, Eraser, IsrReporter, LogReports, SyncedEnd,
 };
 use thalweg_storage::{DirState, LogDir};
 
@@ -92,6 +92,7 @@ pub struct Replicas {
     pub mirroring: Mirroring,
     pub registry: RegistryDriver,
     pub validation: ValidationDriver,
+    pub eraser: Eraser,
     /// The number of attempts to repair each damaged log.
     pub repair_attempts: BTreeMap<TopicPartition, u32>,
     /// The shards that were led here at the last check. The next check reads the last high
@@ -141,6 +142,8 @@ impl Replicas {
         let ticks = Arc::clone(&clock);
         let compactor =
             Compactor::stepped(COMPACTION, compacted, ticks, Arc::clone(&metrics.compaction));
+        let eraser =
+            Eraser::new(Arc::clone(&table), Arc::clone(&clock), Arc::clone(&metrics.erasure));
         let options = AssignmentOptions {
             broker: me.broker,
             epoch: me.epoch,
@@ -161,6 +164,7 @@ impl Replicas {
             mirroring: Mirroring::default(),
             registry: RegistryDriver::default(),
             validation: ValidationDriver::default(),
+            eraser,
             table,
             settings_current_until,
             proposals,

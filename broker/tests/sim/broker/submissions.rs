@@ -26,6 +26,7 @@ pub enum RequestPurpose {
     Heads,
     Retention,
     Purge,
+    Erasure,
     Catalog,
     Schemas,
     /// Reports missing objects, or their return.
@@ -44,6 +45,7 @@ impl RequestPurpose {
             | Self::Heads
             | Self::Retention
             | Self::Purge
+            | Self::Erasure
             | Self::Schemas
             | Self::Suspicions
             | Self::Catalog => Duration::from_secs(2),
