@@ -188,6 +188,10 @@ codes! {
     /// The mirror has a gap, although it is not compacted. Delete the mirror to copy it again.
     RECORD_MISSING = "record-missing", Lost, RefuseUnlessLeftOut("--exclude"),
         "topic {topic}, partition {partition}: the mirror lacks the record at offset {first}", "";
+    /// An erasure does not reach a mirror. The message names the first such record.
+    ONLY_IN_MIRROR = "only-in-mirror", Harmless, Warn,
+        "topic {topic}, partition {partition}: only the mirror has the record at offset {first}",
+        "; if the source has erased it, repeat that `thalweg erase` here";
     /// A key of a compacted topic has another last value in the mirror. Delete the mirror to copy
     /// it again.
     KEY_DIFFERS = "key-differs", Lost, RefuseUnlessLeftOut("--exclude"),

@@ -1,6 +1,6 @@
 //! Compares the records of a partition in the source (`theirs`) and in its mirror (`ours`), offset
 //! by offset. A record that only the mirror has is no difference: the source may have removed it
-//! since.
+//! since. Unless retention or compaction explains that, it gets a warning.
 
 use std::ops::Range;
 
@@ -13,7 +13,7 @@ use super::keys::compare_keys;
 use super::result::VerifiedPart;
 use crate::audit::deleted_here;
 use crate::compare::{ComparedPartition, Logs, PairedLogs, Pairing, Side};
-use crate::findings::{about_partition, about_records};
+use crate::findings::{about_partition, about_records, is_difference};
 
 /// The offsets in the first step of the backward search for a divergence.
 const SEARCH_OFFSETS_MIN: i64 = 64;
@@ -36,7 +36,8 @@ pub(super) async fn compare_partition(
     };
     part.equal.partitions = 1;
     part.equal.lag_records = source_end.since(end.max(source_start)).max(0);
-    match compare_records(logs, place, start.max(source_start)..end, is_compacted).await? {
+    let offsets = start.max(source_start)..end;
+    match compare_records(logs, place, offsets, is_compacted, &mut part.verdict).await? {
         Ok(records) => part.equal.records = records,
         Err(difference) => return Ok(Err(difference)),
     }
@@ -84,6 +85,7 @@ async fn compare_records(
     place: &mut ComparedPartition,
     offsets: Range<Offset>,
     is_compacted: bool,
+    notes: &mut Verdict,
 ) -> Result<Result<u64, Finding>, Failure> {
     let mut paired = PairedLogs::new(offsets);
     let mut equal = 0;
@@ -99,10 +101,21 @@ async fn compare_records(
             {
                 (verify::RECORD_MISSING, offset)
             }
+            Pairing::Only(Side::Mirror, offset)
+                if !is_compacted
+                    && offset >= paired.start(Side::Source)
+                    && !notes.has(verify::ONLY_IN_MIRROR) =>
+            {
+                (verify::ONLY_IN_MIRROR, offset)
+            }
             Pairing::Only(..) => continue,
         };
         let offsets = offset..offset.next();
-        return Ok(Err(about_records(code, &place.name, place.topic_partition.partition, offsets)));
+        let finding = about_records(code, &place.name, place.topic_partition.partition, offsets);
+        if is_difference(&finding) {
+            return Ok(Err(finding));
+        }
+        notes.add(finding);
     }
     Ok(Ok(equal))
 }

@@ -59,6 +59,7 @@ fn first_differing_record_is_found() {
     gapped.remove(1);
     assert_codes(judge(&whole, &gapped, false), &[verify::RECORD_MISSING]);
     assert_codes(judge(&whole, &gapped, true), &[verify::KEY_DIFFERS]);
+    assert_codes(judge(&gapped, &whole, false), &[verify::ONLY_IN_MIRROR]);
     let mut shortened = whole.clone();
     shortened.start = 2;
     assert_codes(judge(&whole, &shortened, false), &[verify::DELETED_HERE]);
