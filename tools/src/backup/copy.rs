@@ -20,6 +20,9 @@
 //! the marker that commits its later record. It keeps nothing of a former run, because a tombstone
 //! for those records may have expired since.
 //!
+//! An erasure changes records that a former run has copied. So a copy keeps nothing of a run that
+//! began before the partition's last erasure had ended.
+//!
 //! A range that `--skip-damaged` leaves out may have held markers. So after a restore,
 //! `read_committed` reports the earlier records of the transactions that are open there as damaged.
 
@@ -36,6 +39,7 @@ use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::batch::{Attributes, BatchHeader, BatchReader, cut_below, offsets_only};
+use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_verdicts::Verdict;
 use tokio::task::JoinHandle;
 
@@ -48,6 +52,7 @@ use super::medium::FileError;
 use super::merge::{first_to_merge, merge};
 use super::progress::BackupProgress;
 use super::segment::{SegmentWriter, check_size, ends_with, headers, last_headers, read_segment};
+use super::trim::{trim_batches, trim_file};
 use super::verdict::{self, LogFacts, PartitionName, ReuseFacts};
 
 /// The size of one fetch.
@@ -75,6 +80,8 @@ pub(super) struct Run<'a> {
     pub(super) progress: &'a BackupProgress,
     /// The accepted codes, and the options that accept several.
     pub(super) given_options: &'a [&'a str],
+    /// Whether the files must have no record below their log start.
+    pub(super) drops_deleted: bool,
 }
 
 /// A partition to copy.
@@ -85,6 +92,8 @@ pub(super) struct PartitionToCopy<'a> {
     pub(super) bytes: u64,
     /// Whether the records that are only in the store are left out.
     pub(super) is_without_remote: bool,
+    /// The number of the last erasure that had ended before the copy, or 0.
+    pub(super) erasure: u64,
     /// The result of the former run.
     pub(super) former: Option<&'a BackedUpPartition>,
 }
@@ -112,6 +121,7 @@ impl PartitionToCopy<'_> {
     /// The number of bytes to copy, roughly.
     pub(super) fn estimate(&self) -> u64 {
         let kept = self.former.filter(|_| !self.topic.config().cleanup_policy.compacts());
+        let kept = kept.filter(|former| former.erasure == self.erasure);
         let segments = kept.into_iter().flat_map(|it| &it.segments);
         let segments =
             segments.filter(|segment| segment.end_offset > self.described.log_start.get());
@@ -165,20 +175,32 @@ impl Run<'_> {
                 is_replaced: self.is_former_replaced(source, start..end, &mut reuse)?,
             };
             self.enforce(&log.verdict())?;
-            let kept = log.kept().filter(|_| !is_compacted);
+            let kept = log.kept().filter(|kept| !is_compacted && kept.erasure == source.erasure);
             let kept = kept.map(|kept| self.merged(source, kept, &mut reuse)).transpose()?;
             let mut copy =
                 kept.flatten().unwrap_or_else(|| BackedUpPartition::empty(start, leader_epoch));
             reuse.lost_ranges = self.read_lost_ranges(source, &copy)?;
-            copy.remote_start = source.is_without_remote.then_some(log_start);
             if !is_compacted {
                 self.resume(source, &mut copy, end, &mut reuse)?;
             }
+            if !self.trim(source, &mut copy)? {
+                reuse = ReuseFacts { has_damaged_file: true, ..ReuseFacts::default() };
+                copy = BackedUpPartition::empty(start, leader_epoch);
+            }
+            copy.remote_start = source.is_without_remote.then_some(log_start);
+            copy.erasure = source.erasure;
             self.enforce(&reuse.verdict(source.name()))?;
             copy.leader_epoch = copy.leader_epoch.max(leader_epoch).max(copy.last_epoch);
             scan.clear();
             match self.extend(source, copy, end, Started::now(), scan)? {
-                Ok(copy) => return Ok(copy),
+                Ok(mut copy) => {
+                    if planted(Defect::CountErasuresAfterCopy) {
+                        let topics = [source.topic.id];
+                        let now = self.runtime.block_on(self.admin.erasures(&topics))?;
+                        copy.erasure = now.first().map_or(0, |it| it.ended_with_records);
+                    }
+                    return Ok(copy);
+                }
                 Err(Restart::Compacted) => is_compacted = true,
                 Err(Restart::LogChanged) => {}
             }
@@ -280,6 +302,24 @@ impl Run<'_> {
         Ok(Some(kept))
     }
 
+    /// Takes the deleted records out of the first file, if the run must. False if that file is
+    /// damaged.
+    fn trim(
+        &self,
+        source: &PartitionToCopy<'_>,
+        copy: &mut BackedUpPartition,
+    ) -> Result<bool, Failure> {
+        let log_start = copy.log_start;
+        let first = copy.segments.first_mut();
+        let Some(first) = first.filter(|it| self.drops_deleted && it.base_offset < log_start)
+        else {
+            return Ok(true);
+        };
+        let trimmed =
+            trim_file(self.folder, self.number, source.topic_partition(), *first, log_start);
+        Ok(usable(trimmed)?.map(|trimmed| *first = trimmed).is_some())
+    }
+
     /// Adds the files of unfinished runs that continue `copy` in a log that ends at `end`.
     fn resume(
         &self,
@@ -288,11 +328,12 @@ impl Run<'_> {
         end: i64,
         reuse: &mut ReuseFacts,
     ) -> Result<(), Failure> {
-        while let Some(CopiedFile { segment, last_epoch, .. }) =
+        while let Some(CopiedFile { segment, last_epoch, erasure, .. }) =
             self.journal.find(source.topic_partition(), copy.log_end)
         {
             let continues = copy.segments.is_empty() || segment.base_offset == copy.log_end;
             if !continues
+                || erasure != source.erasure
                 || end < segment.end_offset
                 || self.has_diverged(source, last_epoch, segment.end_offset, end)?
                 || self.is_replaced(source, &[segment], copy.log_start, reuse)?
@@ -528,7 +569,11 @@ impl Run<'_> {
                 SegmentWriter::create(self.folder, self.number, topic_partition, added.base_offset)
             };
             let mut writer = open.take().map_or_else(create, Ok)?;
-            writer.append(&batches, copy.log_end)?;
+            if self.drops_deleted && added.base_offset < copy.log_start {
+                writer.append(&trim_batches(&batches, copy.log_start)?, copy.log_end)?;
+            } else {
+                writer.append(&batches, copy.log_end)?;
+            }
             if is_lost {
                 self.close(topic_partition, writer, &mut copy, false)?;
             } else {
@@ -557,11 +602,7 @@ impl Run<'_> {
     ) -> Result<(), Failure> {
         let segment = writer.close()?;
         copy.segments.push(segment);
-        if is_resumable {
-            self.journal.add(topic_partition, segment, copy.last_epoch)
-        } else {
-            Ok(())
-        }
+        if is_resumable { self.journal.add(topic_partition, segment, copy) } else { Ok(()) }
     }
 
     /// Starts to fetch the batches after `copy`.

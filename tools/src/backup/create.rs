@@ -43,7 +43,7 @@ use crate::connect::Connect;
 #[derive(Debug, Args)]
 #[command(
     after_help = "The folder or prefix must be empty, missing, or an earlier backup of this cluster.\n\
-    A later run copies only new records, except those of compacted topics. Records \
+    A later run copies only new records, except those of compacted topics and after an erasure. Records \
     that the cluster has deleted, such as by retention, leave the backup, too. \
     If a command has deleted them, the state before that run stays for up to seven days: see `thalweg backup list`.\n\
     A deleted topic stays in the backup until --prune; each run updates the other topics, and then ends with 1.\n\
@@ -122,6 +122,7 @@ impl CreateArgs {
             journal: &journal,
             progress: &progress,
             given_options: &self.given_options(),
+            drops_deleted: self.keeping.is_off(),
         };
         let topics = self.copy_all(&run, &mut inventory, former, access.is_some(), &codes);
         let topics = topics.map_err(|cause| unfinished(cause, journal.abandon()))?;

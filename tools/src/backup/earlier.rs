@@ -29,7 +29,8 @@ pub(super) struct Keeping {
     /// command has deleted; also changes the time of the states that exist (default: 7d)
     #[arg(long, value_name = "TIME", value_parser = values::duration_with_unit)]
     keep_earlier: Option<Duration>,
-    /// Drop all earlier states at once, and keep no new state
+    /// Drop all earlier states at once, keep no new state, and rewrite the files that still have
+    /// deleted records
     #[arg(long, conflicts_with = "keep_earlier")]
     drop_earlier: bool,
 }

@@ -45,6 +45,9 @@ pub(super) struct Inventory {
     /// The size of each tiered partition with its records in the store, where its leader knows that
     /// size.
     pub(super) tiered_bytes: BTreeMap<(TopicId, PartitionIndex), u64>,
+    /// The number of each partition's last erasure of records. It is read before the copies, so the
+    /// next run notices an erasure that ends during this run.
+    erasures: BTreeMap<(TopicId, PartitionIndex), u64>,
     pub(super) groups: Vec<BackedUpGroup>,
     pub(super) queue_logs: QueueLogs,
     /// The queues of which the backup lacks entries, so that a restore repeats finished jobs.
@@ -108,9 +111,14 @@ impl Inventory {
             groups.push(BackedUpGroup { name, offsets, queue });
         }
         let tiered_bytes = tiered_bytes(admin, &topics).await;
+        let ids: Vec<_> = topics.iter().map(|(topic, _)| topic.id).collect();
+        let erasures = admin.erasures(&ids).await?.into_iter();
         Ok(Self {
             topics,
             tiered_bytes,
+            erasures: erasures
+                .map(|it| ((it.topic, it.partition), it.ended_with_records))
+                .collect(),
             groups,
             queue_logs,
             inexact_queues,
@@ -229,6 +237,7 @@ impl Inventory {
                     described,
                     bytes,
                     is_without_remote,
+                    erasure: self.erasures.get(&at).copied().unwrap_or(0),
                     former: former.get(&at).copied(),
                 }
             }));

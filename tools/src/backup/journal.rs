@@ -15,7 +15,7 @@ use thalweg_protocol::TopicPartition;
 use thalweg_safeguards::MutexExt;
 
 use super::folder::{BackupFolder, segment_name, used_by};
-use super::manifest::{BackedUpSegment, Manifest, as_text, last_run};
+use super::manifest::{BackedUpPartition, BackedUpSegment, Manifest, as_text, is_zero, last_run};
 
 /// A complete file, which has neither compacted batches nor lost ranges.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -28,6 +28,9 @@ pub(super) struct CopiedFile {
     partition: i32,
     /// The leader epoch of the last batch.
     pub(super) last_epoch: i32,
+    /// As in the partition of a manifest.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(super) erasure: u64,
     pub(super) segment: BackedUpSegment,
 }
 
@@ -84,11 +87,13 @@ impl<'a> Journal<'a> {
         &self,
         topic_partition: TopicPartition,
         segment: BackedUpSegment,
-        last_epoch: i32,
+        copy: &BackedUpPartition,
     ) -> Result<(), Failure> {
         let topic = topic_partition.topic;
         let partition = topic_partition.partition.get();
-        let entry = CopiedFile { cluster: self.cluster, topic, partition, last_epoch, segment };
+        let BackedUpPartition { last_epoch, erasure, .. } = *copy;
+        let cluster = self.cluster;
+        let entry = CopiedFile { cluster, topic, partition, last_epoch, erasure, segment };
         self.folder.medium().add_to_journal(&entry.file(), entry.line())?;
         self.added.locked().push(entry);
         Ok(())

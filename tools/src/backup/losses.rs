@@ -104,9 +104,21 @@ pub(super) fn find(
         })
     })?;
     let mut losses: BTreeSet<String> = early.into_iter().flatten().collect();
+    losses.extend(of_erasures(former, manifest));
     losses.extend(of_topics(former, manifest));
     losses.extend(of_groups(former, manifest));
     Ok(losses.into_iter().collect())
+}
+
+/// An erasure is a kind of its own, so that routine erasures do not displace the state before a
+/// wrong deletion.
+fn of_erasures(former: &Manifest, manifest: &Manifest) -> Vec<String> {
+    let before: BTreeMap<_, _> =
+        former.partitions().map(|it| (it.topic_partition, it.partition.erasure)).collect();
+    let erased = manifest.partitions().filter(|current| {
+        before.get(&current.topic_partition).is_some_and(|it| *it != current.partition.erasure)
+    });
+    erased.map(|current| format!("erased records of {}", current.topic.name)).collect()
 }
 
 /// Settings that keep less count at once. By the time at which they have deleted records, they may

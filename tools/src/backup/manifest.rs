@@ -32,6 +32,10 @@ const THIRD_FORMAT: u32 = 3;
 /// checksum wrong.
 const FOURTH_FORMAT: u32 = 4;
 
+/// The format with the numbers of erasures, in any state. Earlier releases would find a checksum
+/// wrong.
+const FIFTH_FORMAT: u32 = 5;
+
 /// The remedy for a manifest that is damaged or lost.
 pub(super) const REPLACE_HINT: &str =
     "take that file from a copy of the backup, or begin a new backup in an empty folder";
@@ -159,6 +163,9 @@ pub(super) struct BackedUpPartition {
     /// The ascending offsets of the commit markers beyond the [cut](super::cut).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) later_commits: Vec<i64>,
+    /// The number of the last erasure of records that had ended before the copy began, or 0.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(super) erasure: u64,
 }
 
 /// A file of record batches.
@@ -230,9 +237,9 @@ impl StoredManifest {
                 .with_hint(REPLACE_HINT)
         };
         let Version { format } = serde_json::from_str(text).map_err(damaged)?;
-        if !(FIRST_FORMAT..=FOURTH_FORMAT).contains(&format) {
+        if !(FIRST_FORMAT..=FIFTH_FORMAT).contains(&format) {
             return Err(Failure::failed(format!(
-                "has format {format}, and this release reads the formats {FIRST_FORMAT} to {FOURTH_FORMAT}: use the release that wrote the backup"
+                "has format {format}, and this release reads the formats {FIRST_FORMAT} to {FIFTH_FORMAT}: use the release that wrote the backup"
             )));
         }
         let envelope: Envelope<Manifest, Vec<EarlierState>, CopyTimes> =
@@ -284,8 +291,11 @@ impl Manifest {
     }
 
     pub(super) fn format(&self) -> u32 {
-        let mut partitions = self.states().flat_map(Self::partitions);
-        if partitions.any(|it| !it.partition.later_commits.is_empty()) {
+        let partitions = || self.states().flat_map(Self::partitions);
+        if partitions().any(|it| it.partition.erasure != 0) {
+            return FIFTH_FORMAT;
+        }
+        if partitions().any(|it| !it.partition.later_commits.is_empty()) {
             return FOURTH_FORMAT;
         }
         if self.groups.iter().flat_map(|group| &group.offsets).any(|it| it.entries.is_some()) {
@@ -397,6 +407,7 @@ impl BackedUpPartition {
             last_epoch: -1,
             segments: Vec::new(),
             later_commits: Vec::new(),
+            erasure: 0,
         }
     }
 
@@ -449,6 +460,11 @@ pub(super) fn processed_end(
 /// The number of the last complete run, or 0.
 pub(super) fn last_run(manifest: Option<&Manifest>) -> u32 {
     manifest.map_or(0, |it| it.run)
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+pub(super) const fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 fn checksum(value: &impl Serialize) -> u32 {

@@ -38,6 +38,7 @@ mod restore;
 mod schemas;
 mod segment;
 pub(crate) mod summary;
+mod trim;
 mod verdict;
 mod verify;
 mod watchdog;

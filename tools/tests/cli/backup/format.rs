@@ -16,6 +16,7 @@ const WITH_QUEUES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/bac
 const WITH_JOBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-jobs");
 const WITH_EARLIER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-earlier");
 const WITH_CUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-cut");
+const WITH_ERASURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-erased");
 
 /// The objects of a backup `--without-remote`, whose second run was interrupted.
 const IN_BUCKET: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup-bucket");
@@ -87,6 +88,18 @@ fn golden_backup_with_a_later_commit_is_restored() {
     let data = folder.path().join("data");
     restore(Path::new(WITH_CUT), &data).good();
     assert_eq!(values(&Broker::start(&data), "events"), "one\nthree\n");
+}
+
+/// The second of three records in one batch is erased, and so is the last batch.
+#[test]
+fn golden_backup_after_an_erasure_is_restored() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    restore(Path::new(WITH_ERASURE), &data).good();
+    let broker = Broker::start(&data);
+    assert_eq!(values(&broker, "events"), "one\nthree\n");
+    broker.run(&["erase", "events", "0/0", "--yes", "--accept", "large-share"]).good();
+    assert_eq!(values(&broker, "events"), "three\n");
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn damaged_manifest_is_refused_and_left_alone() {
     let intact = fs::read_to_string(&path).unwrap();
     for (text, cause) in [
         (intact.replace("\"log_end\": 2", "\"log_end\": 1"), "checksum does not match"),
-        (intact.replace("\"format\": 1", "\"format\": 5"), "has format 5"),
+        (intact.replace("\"format\": 1", "\"format\": 6"), "has format 6"),
         (intact[..100].to_owned(), "is damaged"),
         (String::new(), "is damaged"),
     ] {
