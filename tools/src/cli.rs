@@ -16,6 +16,7 @@ use crate::cluster::ClusterCommand;
 use crate::complete::{self, Shell};
 use crate::consume::ConsumeArgs;
 use crate::context_command::ContextCommand;
+use crate::erase::EraseArgs;
 use crate::find::FindArgs;
 use crate::group::GroupCommand;
 use crate::log::LogCommand;
@@ -111,6 +112,10 @@ enum Command {
     ///
     /// Each hit names the groups that have passed it.
     Find(Box<FindArgs>),
+    /// Remove chosen records from all replicas and the store, for good
+    ///
+    /// All other records keep their offsets, and applications may go on.
+    Erase(Box<EraseArgs>),
     /// Publish chosen records again to another topic
     Republish(Box<RepublishArgs>),
     /// List, register, check and import the schemas of the registry
@@ -209,6 +214,7 @@ impl Cli {
             Command::Produce(args) => args.run(console),
             Command::Consume(args) => args.run(console),
             Command::Find(args) => args.run(console),
+            Command::Erase(args) => args.run(console),
             Command::Republish(args) => args.run(console),
             Command::Schema(command) => command.run(console),
             Command::Group(command) => command.run(console),

@@ -22,6 +22,7 @@ mod confirm;
 mod connect;
 mod consume;
 mod context_command;
+mod erase;
 mod exit;
 mod find;
 mod group;

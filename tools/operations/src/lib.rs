@@ -16,6 +16,7 @@ mod budget;
 pub mod clients;
 pub mod clock;
 pub mod cluster;
+pub mod erase;
 pub mod export;
 pub mod failure;
 mod failure_kind;

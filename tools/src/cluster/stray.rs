@@ -1,22 +1,28 @@
-//! `thalweg cluster stray`: lists or deletes partition folders that the cluster does not know.
+//! `thalweg cluster stray`: lists or deletes what brokers have set aside: partition folders that
+//! the cluster does not know, truncated ends of logs, and damaged journals.
 
 use std::collections::BTreeSet;
 
 use clap::Args;
+use clap_complete::ArgValueCandidates;
 use serde::Serialize;
-use thalweg_client::{Admin, BrokerId, StrayId, StrayReplica, TopicListing};
+use thalweg_client::{Admin, BrokerId, StrayId, StrayReplica, TopicId, TopicListing};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::{Fingerprint, Preview, values};
 
+use crate::complete;
 use crate::confirm::{as_previewed, confirm};
 use crate::connect::Connect;
 
 /// Options of `thalweg cluster stray`.
 #[derive(Debug, Args)]
 pub(crate) struct StrayArgs {
-    /// Delete these folders with all their records
+    /// Only those that may have records of this topic, which a damaged journal always may
+    #[arg(long, value_name = "NAME", add = ArgValueCandidates::new(complete::topics))]
+    topic: Option<String>,
+    /// Delete these folders and files with all their records
     #[arg(long)]
     remove: bool,
     /// Do not ask for confirmation; needed in scripts
@@ -48,7 +54,7 @@ struct StrayListing {
 }
 
 impl StrayListing {
-    async fn of(admin: &Admin) -> Result<Self, Failure> {
+    async fn of(admin: &Admin, topic: Option<&str>) -> Result<Self, Failure> {
         let mut listing = Self::default();
         for (broker, found) in admin.stray_replicas().await? {
             if found.is_some() {
@@ -58,6 +64,9 @@ impl StrayListing {
             }
             listing.strays.extend(found.into_iter().flatten().map(|it| (broker, it)));
         }
+        if let Some(topic) = topic {
+            listing.strays.retain(|(_, stray)| stray.name == topic || stray.topic == TopicId::NONE);
+        }
         Ok(listing)
     }
 
@@ -65,7 +74,7 @@ impl StrayListing {
         if self.strays.is_empty() {
             return Ok(());
         }
-        let what = format!("{} folders of partitions", self.strays.len());
+        let what = format!("{} stray folders and files", self.strays.len());
         confirm(console, &what, "word", "stray")
     }
 }
@@ -81,9 +90,9 @@ impl Preview for StrayListing {
 impl StrayArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let mut listing = StrayListing::of(&admin).await?;
+        let again = || StrayListing::of(&admin, self.topic.as_deref());
+        let mut listing = again().await?;
         if self.remove && !self.yes {
-            let again = || StrayListing::of(&admin);
             listing =
                 as_previewed(console, listing, again, |it| it.confirm_removal(console)).await?;
         }
@@ -94,6 +103,10 @@ impl StrayArgs {
                 partition: stray.partition,
             };
             strays = admin.remove_stray_replicas(strays.iter().map(id).collect()).await?;
+            // The brokers also return those that were not named.
+            strays.retain(|(_, stray)| {
+                self.topic.is_none() || stray.removed || stray.error.is_some()
+            });
         }
         show(&strays, &answered, console)?;
         let topics = if strays.is_empty() { Vec::new() } else { admin.list_topics().await? };
@@ -141,7 +154,7 @@ fn show(
         console.note(&format!("no stray folders on {}", brokers(answered)));
         return Ok(());
     }
-    let mut table = Table::new(&["#broker", "topic", "#partition", "#size", "folder", "state"]);
+    let mut table = Table::new(&["#broker", "topic", "#partition", "#size", "path", "state"]);
     for (broker, stray) in strays {
         let state = match (&stray.error, stray.removed) {
             (Some(error), _) => error.to_string(),
@@ -149,7 +162,8 @@ fn show(
             (None, false) => "set aside".to_owned(),
         };
         let name = stray.name.clone();
-        let partition = stray.partition.to_string();
+        let is_journal = stray.topic == TopicId::NONE;
+        let partition = if is_journal { String::new() } else { stray.partition.to_string() };
         let size = values::size(stray.bytes);
         table.row([broker.to_string(), name, partition, size, stray.path.clone(), state]);
     }

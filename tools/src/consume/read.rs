@@ -5,13 +5,13 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
-use regex::Regex;
 use thalweg_client::{Client, ConsumeError, ConsumedRecord, StartAt};
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_operations::export::ExportedRecords;
 use thalweg_operations::failure::{Failure, trying_on};
 use thalweg_operations::read::{Gap, RangeReader, ReadRequest, Reason, Start};
+use thalweg_operations::topics::TopicRegex;
 use thalweg_operations::values::shell_word;
 
 use super::deadline::{Deadline, IdleTimer};
@@ -247,9 +247,9 @@ impl ConsumeArgs {
 
 /// The topics that a group with this pattern reads. The coordinator refuses an invalid pattern.
 async fn matching_topics(client: &Client, pattern: &str) -> Result<Vec<String>, Failure> {
-    let Ok(whole_name) = Regex::new(&format!("^(?:{pattern})$")) else { return Ok(Vec::new()) };
+    let Ok(whole_name) = pattern.parse::<TopicRegex>() else { return Ok(Vec::new()) };
     let names = client.admin().list_topics().await?.into_iter().map(|topic| topic.name);
-    Ok(names.filter(|name| whole_name.is_match(name)).collect())
+    Ok(names.filter(|name| whole_name.matches(name)).collect())
 }
 
 /// Waits for the next record. Flushes the output first, and returns an error if the reader of the

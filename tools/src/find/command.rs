@@ -1,9 +1,7 @@
 //! The options of `thalweg find`, and its run: prints hits as they arrive, the progress, and the
 //! summary.
 
-use bytes::Bytes;
 use clap::{ArgGroup, Args};
-use clap_complete::ArgValueCandidates;
 use indicatif::ProgressBar;
 use thalweg_client::SearchCursor;
 use thalweg_command::console::{Console, Paint};
@@ -13,14 +11,14 @@ use thalweg_operations::clock::Started;
 use thalweg_operations::export::ExportedRecords;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::find::{
-    self, FieldTest, FindRequest, FindSummary, Finder, Hit, Line, PROGRESS_INTERVAL, SearchKey,
+    self, FindRequest, FindSummary, Finder, Hit, Line, PROGRESS_INTERVAL,
 };
-use thalweg_operations::read::{Encoding, EndBefore, IsolationName, JsonRecord, Reason, StartFrom};
-use thalweg_operations::values::{self, printable};
+use thalweg_operations::read::{Encoding, IsolationName, JsonRecord, Reason};
+use thalweg_operations::values::printable;
 use thalweg_registry_client::{DecodedRecord, Decoder};
 
+use super::conditions::{Conditions, SearchedTopics};
 use super::text;
-use crate::complete;
 use crate::connect::Connect;
 use crate::consume::{CsvArgs, Format, HELD_BACK_HINT, Printer, transaction_wait};
 use crate::schema_registry::{RegistryArgs, WarningDecoder, printed_encoding};
@@ -33,48 +31,11 @@ use crate::schema_registry::{RegistryArgs, WarningDecoder, printed_encoding};
     range. The exit code is 0 only if the search is complete, or has found --count hits. Ctrl-C prints the cursor for --resume."
 )]
 pub(crate) struct FindArgs {
-    /// The topic
-    #[arg(add = ArgValueCandidates::new(complete::topics))]
-    topic: String,
+    #[command(flatten)]
+    topics: SearchedTopics,
 
-    /// The record has exactly this key
-    #[arg(short, long, value_name = "TEXT", group = "condition", allow_negative_numbers = true)]
-    key: Option<String>,
-
-    /// The same for a binary key, in Base64
-    #[arg(long, value_name = "BASE64", group = "condition", conflicts_with = "key", value_parser = find::key_base64)]
-    key_base64: Option<Bytes>,
-
-    /// The key contains this text
-    #[arg(long, value_name = "TEXT", group = "condition", conflicts_with_all = ["key", "key_base64"], allow_negative_numbers = true)]
-    key_contains: Option<String>,
-
-    /// The record has this header; may be repeated
-    #[arg(long, value_name = "NAME=VALUE", group = "condition", value_parser = values::pair)]
-    header: Vec<(String, String)>,
-
-    /// The value is JSON with this field, such as customer.id=42, 'items[].sku!=A7',
-    /// 'total>=100' or 'due<2030-01-31'; may be repeated
-    #[arg(long, value_name = "PATH=VALUE", group = "condition")]
-    field: Vec<FieldTest>,
-
-    /// The value contains this text; may be repeated
-    #[arg(long, value_name = "TEXT", group = "condition", allow_negative_numbers = true)]
-    contains: Vec<String>,
-
-    /// The oldest position to search: beginning, an offset, a time (2018-02-01T12:30:00Z,
-    /// @milliseconds), or how long ago (1h)
-    #[arg(long, value_name = "POSITION", default_value = "beginning", allow_hyphen_values = true)]
-    from: StartFrom,
-
-    /// Search only before this position, written as for --from. Times select exactly the records
-    /// whose timestamps lie between them
-    #[arg(long, value_name = "POSITION", default_value = "end", allow_hyphen_values = true)]
-    until: EndBefore,
-
-    /// The partition (default: all of them)
-    #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
-    partition: Option<i32>,
+    #[command(flatten)]
+    conditions: Conditions,
 
     /// Stop after this number of hits (default: no limit, but 100 on a terminal without --format)
     #[arg(short = 'n', long, value_name = "HITS", value_parser = clap::value_parser!(u64).range(1..))]
@@ -86,7 +47,7 @@ pub(crate) struct FindArgs {
     bytes_max: Option<u64>,
 
     /// Continue a search with the same options at the cursor that it has printed
-    #[arg(long, value_name = "CURSOR")]
+    #[arg(long, value_name = "CURSOR", conflicts_with = "pattern")]
     resume: Option<SearchCursor>,
 
     /// Which records of transactions are searched
@@ -119,12 +80,23 @@ pub(crate) struct FindArgs {
 
 /// The end of a search.
 struct Ending {
-    summary: FindSummary,
+    /// The summary of each topic whose search has begun.
+    summaries: Vec<(String, FindSummary)>,
     /// The signal that has stopped the search.
     signal: Option<&'static str>,
     hits_max: u64,
     /// Whether the output has all values of the hits.
     printed: Result<(), Failure>,
+}
+
+/// The means by which hits and progress are shown.
+struct HitOutput<'a> {
+    console: &'a mut Console,
+    spinner: &'a ProgressBar,
+    printer: Option<Printer>,
+    decoder: WarningDecoder,
+    /// The time of the last line of progress.
+    reported: Option<Started>,
 }
 
 impl FindArgs {
@@ -139,36 +111,23 @@ impl FindArgs {
         self.print_summary(console, ending?)
     }
 
-    /// The search that the options describe.
-    fn request(&self, decoder: Decoder, console: &Console) -> FindRequest {
+    /// The search that the options describe, still without its topic.
+    fn request(&self, decoder: Decoder, console: &Console) -> Result<FindRequest, Failure> {
+        let mut request = self.conditions.request(decoder)?;
         // Only a person who reads the hits wants a search to stop by itself.
-        let mut default = FindRequest::new(&self.topic);
         if !console.is_terminal() || self.format.is_some() {
-            default.hits_max = u64::MAX;
-            default.bytes_max = u64::MAX;
+            request.hits_max = u64::MAX;
+            request.bytes_max = u64::MAX;
         }
-        FindRequest {
-            topic: self.topic.clone(),
-            key: self
-                .key
-                .clone()
-                .map(SearchKey::Text)
-                .or_else(|| self.key_base64.clone().map(SearchKey::Bytes)),
-            key_contains: self.key_contains.clone(),
-            headers: self.header.clone(),
-            fields: self.field.clone(),
-            contains: self.contains.clone(),
-            from: self.from.0,
-            until: self.until.0,
-            partition: self.partition,
-            hits_max: self.count.unwrap_or(default.hits_max),
-            bytes_max: self.bytes_max.unwrap_or(default.bytes_max),
+        Ok(FindRequest {
+            hits_max: self.count.unwrap_or(request.hits_max),
+            bytes_max: self.bytes_max.unwrap_or(request.bytes_max),
             resume: self.resume.clone(),
             isolation: self.isolation.into(),
             transaction_wait: transaction_wait(self.connect.timeout, console),
             with_groups: !self.no_groups && self.format.is_none(),
-            decoder,
-        }
+            ..request
+        })
     }
 
     fn prints_json(&self, console: &Console) -> bool {
@@ -187,22 +146,51 @@ impl FindArgs {
         spinner: &ProgressBar,
     ) -> Result<Ending, Failure> {
         let client = self.connect.client()?;
-        let request = self.request(self.registry.decoder(&client)?, console);
+        let mut request = self.request(self.registry.decoder(&client)?, console)?;
+        let hits_max = request.hits_max;
         let encoding = self.encoding(console);
         let parts = |raw| self.format.as_ref().map_or_default(|format| format.parts(raw));
-        let mut decoder = self.registry.for_printing(&request.decoder, parts, encoding, console);
+        let decoder = self.registry.for_printing(&request.decoder, parts, encoding, console);
         let printer =
             self.format.clone().map(|format| Printer::new(format, &self.csv, encoding, console));
-        let mut printer = printer.transpose()?;
-        let mut finder = Finder::start(&client, &request).await?;
-        if let Some(printer) = &mut printer {
-            printer
-                .prepare(&client, Some(ExportedRecords::Hits(&request)), &request.decoder)
-                .await?;
-            printer.begin(console.out())?;
+        let printer = printer.transpose()?;
+        let mut output = HitOutput { console, spinner, printer, decoder, reported: None };
+        let mut summaries = Vec::new();
+        let mut signals = None;
+        let mut signal = None;
+        for topic in self.topics.chosen().names(&client.admin()).await? {
+            request.topic.clone_from(&topic);
+            let mut finder = Finder::start(&client, &request).await?;
+            if let Some(printer) = output.printer.as_mut().filter(|_| summaries.is_empty()) {
+                let hits = (!self.topics.is_pattern()).then_some(ExportedRecords::Hits(&request));
+                printer.prepare(&client, hits, &request.decoder).await?;
+                printer.begin(output.console.out())?;
+            }
+            let signals = match &mut signals {
+                Some(signals) => signals,
+                None => signals.insert(EndSignals::watch()?),
+            };
+            signal = self.print_all(&mut finder, signals, &mut output).await?;
+            let summary = finder.summary();
+            // The limits hold for all topics together.
+            request.hits_max = request.hits_max.saturating_sub(summary.progress.hits);
+            request.bytes_max = request.bytes_max.saturating_sub(summary.progress.read_bytes);
+            summaries.push((topic, summary));
+            if signal.is_some() {
+                break;
+            }
         }
-        let mut signals = EndSignals::watch()?;
-        let mut reported: Option<Started> = None;
+        let printed = output.printer.as_ref().map_or(Ok(()), Printer::finish);
+        Ok(Ending { summaries, signal, hits_max, printed })
+    }
+
+    /// Prints the hits of one topic. Returns the signal that has stopped the search.
+    async fn print_all(
+        &self,
+        finder: &mut Finder,
+        signals: &mut EndSignals,
+        output: &mut HitOutput<'_>,
+    ) -> Result<Option<&'static str>, Failure> {
         let signal = loop {
             let hits = tokio::select! {
                 biased;
@@ -210,35 +198,27 @@ impl FindArgs {
                 hits = finder.next() => hits?,
             };
             let Some(hits) = hits else { break None };
-            self.print_hits(console, spinner, printer.as_mut(), &mut decoder, &hits).await?;
-            spinner.set_message(finder.progress().to_string());
-            let is_due = reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL);
-            if is_due && self.prints_json(console) {
-                console.json(&Line::Progress(finder.progress()))?;
-                console.flush()?;
-                reported = Some(Started::now());
+            self.print_hits(output, &hits).await?;
+            output.spinner.set_message(finder.progress().to_string());
+            let is_due = output.reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL);
+            if is_due && self.prints_json(output.console) {
+                output.console.json(&Line::Progress(finder.progress()))?;
+                output.console.flush()?;
+                output.reported = Some(Started::now());
             }
         };
-        self.print_hits(console, spinner, printer.as_mut(), &mut decoder, &finder.take_held())
-            .await?;
-        let printed = printer.as_ref().map_or(Ok(()), Printer::finish);
-        Ok(Ending { summary: finder.summary(), signal, hits_max: request.hits_max, printed })
+        self.print_hits(output, &finder.take_held()).await?;
+        Ok(signal)
     }
 
-    async fn print_hits(
-        &self,
-        console: &mut Console,
-        spinner: &ProgressBar,
-        mut printer: Option<&mut Printer>,
-        decoder: &mut WarningDecoder,
-        hits: &[Hit],
-    ) -> Result<(), Failure> {
+    async fn print_hits(&self, output: &mut HitOutput<'_>, hits: &[Hit]) -> Result<(), Failure> {
+        let HitOutput { console, spinner, printer, decoder, .. } = output;
         // `suspend` holds the lock that `is_hidden` takes.
         let is_hidden = spinner.is_hidden();
         for hit in hits {
             let decoded = decoder.decode(&hit.record).await?;
             spinner.suspend(|| {
-                match &mut printer {
+                match printer {
                     Some(printer) => printer.write(console.out(), &hit.record, &decoded)?,
                     None => self.print_hit(console, hit, &decoded)?,
                 }
@@ -266,22 +246,42 @@ impl FindArgs {
     }
 
     fn print_summary(&self, console: &mut Console, ending: Ending) -> Result<(), Failure> {
-        let Ending { ref summary, signal, hits_max, printed } = ending;
+        let Ending { summaries, signal, hits_max, printed } = ending;
+        let mut total = FindSummary::total(summaries.iter().map(|(_, summary)| summary));
+        total.complete &= signal.is_none();
+        let only = summaries.first().filter(|_| !self.topics.is_pattern());
+        let summary = only.map_or(&total, |(_, summary)| summary);
         if self.prints_json(console) {
+            for (topic, summary) in summaries.iter().filter(|_| only.is_none()) {
+                console.json(&Line::Topic { topic, summary })?;
+            }
             console.json(&Line::End(summary))?;
             console.flush()?;
         } else {
             if let Some(error) = &summary.groups_error {
                 console.note(&format!("warning: groups may be missing: {}", printable(error)));
             }
-            console.note(&text::summary(&self.topic, summary, hits_max, signal.is_some()));
+            console.note(&match only {
+                Some((topic, summary)) => text::summary(topic, summary, hits_max, signal.is_some()),
+                None => text::total(&summaries, &total),
+            });
         }
-        self.check_complete(summary, signal).and(printed)
+        let has_enough = self.count == Some(total.progress.hits);
+        for (topic, summary) in &summaries {
+            self.check_complete(topic, summary, signal, has_enough)?;
+        }
+        printed
     }
 
     /// Fails unless the output has every hit that still exists, or the number that was asked for.
-    fn check_complete(&self, summary: &FindSummary, signal: Option<&str>) -> Result<(), Failure> {
-        let failures = text::failures(&self.topic, &summary.gaps);
+    fn check_complete(
+        &self,
+        topic: &str,
+        summary: &FindSummary,
+        signal: Option<&str>,
+        has_enough: bool,
+    ) -> Result<(), Failure> {
+        let failures = text::failures(topic, &summary.gaps);
         let undecoded = summary.undecoded.as_ref().filter(|it| it.is_failure);
         let undecoded = undecoded.map(|it| printable(&it.to_string()));
         let interruption = signal.map(|signal| format!("ended by {signal}"));
@@ -290,7 +290,7 @@ impl FindArgs {
         }
         let has_gap = |reason| summary.gaps.iter().any(|gap| gap.reason == reason);
         let incomplete = |cause: &str| Failure::failed(format!("hits may be missing: {cause}"));
-        if self.count == Some(summary.progress.hits) {
+        if has_enough {
             Ok(())
         } else if has_gap(Reason::OpenTransaction) {
             Err(incomplete("an open transaction holds back records").with_hint(HELD_BACK_HINT))

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use thalweg_operations::binary;
 use thalweg_operations::find::{FindSummary, GroupPosition, Hit};
 use thalweg_operations::read::{Encoding, Gap, Reason};
-use thalweg_operations::values::printable;
+use thalweg_operations::values::{self, printable};
 use thalweg_registry_client::{Decoded, DecodedRecord};
 use thalweg_units::timestamp;
 
@@ -87,6 +87,20 @@ pub(super) fn summary(
     if let Some(cursor) = &summary.cursor {
         lines.push(format!("note: to continue, repeat the command with --resume {cursor}"));
     }
+    lines.join("\n")
+}
+
+/// Says whether the search in several topics is complete, and names those in which it is not.
+pub(super) fn total(summaries: &[(String, FindSummary)], total: &FindSummary) -> String {
+    let verdict = if total.complete { "complete" } else { "incomplete" };
+    let topics = values::count(summaries.len(), "topic");
+    let mut lines = vec![format!("{verdict}: {}, in {topics}", total.progress)];
+    let incomplete = summaries.iter().filter(|(_, summary)| !summary.complete);
+    let incomplete = values::names(incomplete.map(|(topic, _)| topic.clone()));
+    if !incomplete.is_empty() {
+        lines.push(format!("note: a search in one topic says what is missing: {incomplete}"));
+    }
+    lines.extend(total.hints.iter().map(|hint| format!("note: {}", printable(hint))));
     lines.join("\n")
 }
 

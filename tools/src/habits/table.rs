@@ -17,9 +17,9 @@ const CLIENT_SETTING: &str = "--command-config|--consumer.config|--producer.conf
     --command-property|--consumer-property|--producer-property|-X *";
 
 /// The commands that begin with the name of a topic.
-const OF_TOPIC: &str = "produce|consume|find|republish|topic create|topic describe|topic alter|\
-    topic compact|topic delete|topic delete-records|cluster move|cluster elect|remote verify|\
-    migrate status|migrate rescue|migrate forget";
+const OF_TOPIC: &str = "produce|consume|find|erase|republish|topic create|topic describe|\
+    topic alter|topic compact|topic delete|topic delete-records|cluster move|cluster elect|\
+    remote verify|migrate status|migrate rescue|migrate forget";
 
 #[rustfmt::skip]
 pub(super) const HABITS: &[Habit] = &[

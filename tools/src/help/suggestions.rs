@@ -15,6 +15,7 @@ pub(super) const MEANINGS: &[(&str, &str)] = &[
     ("publish|send|write|put|pub|topic publish|topic produce|queue publish|queue send", "produce"),
     ("read|tail|cat|subscribe|sub|topic consume|topic read|topic tail", "consume"),
     ("search|grep|topic search", "find"),
+    ("forget|redact|topic erase", "erase"),
     ("start|run|server|broker", "serve"),
     ("ui|web|dashboard", "console"),
     ("worker|queue work|queue consume", "work"),

@@ -4,8 +4,8 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::Value;
 use thalweg_operations::{
-    Warned, access, cluster, find, groups, migration, publish, queues, read, remote, schemas,
-    topics, transactions, trash,
+    Warned, access, cluster, erase, find, groups, migration, publish, queues, read, remote,
+    schemas, topics, transactions, trash,
 };
 
 use super::commands;
@@ -66,6 +66,7 @@ pub(super) fn all() -> Vec<(&'static str, Vec<DocumentedOutput>)> {
         ("Searches", vec![
             output::<find::Line<'_>>(&["find"])
                 .note("A line for each hit, the progress at most once a second, and a line at the end. Output without that last line is incomplete."),
+            output::<erase::ErasureReport>(&["erase"]),
             output::<Vec<publish::Republished>>(&["republish"]),
         ]),
         ("Schemas", vec![

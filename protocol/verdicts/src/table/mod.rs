@@ -5,6 +5,7 @@ pub mod attach;
 pub mod backup;
 mod commands;
 pub mod copy;
+pub mod erase;
 pub mod merge;
 pub mod promote;
 pub mod redrive;

@@ -71,21 +71,23 @@ impl Finder {
             let decoding = DecodingFilter::new(request, &filter).await;
             let search = match decoding.clone() {
                 Some(decoding) => {
-                    if let Some(text) = request.key_text()
-                        && has_framed_keys(client.clone(), request.clone()).await != Some(false)
-                    {
-                        // The key index knows only stored bytes, and would miss framed keys. So the
-                        // brokers scan for the text, and `decoding` compares the whole key.
+                    let may_be_framed = request.has_key_texts()
+                        && has_framed_keys(client.clone(), request.clone()).await != Some(false);
+                    // The key index knows only stored bytes, and would miss framed keys. So the
+                    // brokers scan for the text, and `decoding` compares the whole key.
+                    if let Some(text) = request.key_text().filter(|_| may_be_framed) {
                         filter.key = None;
                         filter = filter.key_contains(text);
                     }
+                    // With a list of keys, the brokers choose between index and scan by this flag.
+                    filter.decodes_key &= may_be_framed || filter.keys.is_empty();
                     let keep = move |records| Arc::clone(&decoding).keep(records);
                     request.search(client, filter.pass_framed()).refine(keep)
                 }
                 None => request.search(client, filter),
             };
             let mut sample = JoinSet::new();
-            if decoding.is_none() && request.key_text().is_some() {
+            if decoding.is_none() && request.has_key_texts() {
                 sample.spawn(has_framed_keys(client.clone(), request.clone()));
             }
             Ok(Self {

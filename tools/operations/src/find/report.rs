@@ -27,6 +27,12 @@ pub enum Line<'a> {
         groups: Option<&'a [GroupPosition]>,
     },
     Progress(FindProgress),
+    /// With `--pattern`, the end of the search in one topic.
+    Topic {
+        topic: &'a str,
+        #[serde(flatten)]
+        summary: &'a FindSummary,
+    },
     End(&'a FindSummary),
 }
 
@@ -93,6 +99,33 @@ pub struct FindSummary {
 }
 
 impl FindSummary {
+    /// The end of the searches in several topics. Their gaps stay in their own summaries.
+    pub fn total<'a>(summaries: impl IntoIterator<Item = &'a Self>) -> Self {
+        let mut total = Self {
+            complete: true,
+            progress: SearchProgress::default().into(),
+            gaps: Vec::new(),
+            cursor: None,
+            groups_error: None,
+            undecoded: None,
+            hints: Vec::new(),
+        };
+        for Self { complete, progress, groups_error, hints, .. } in summaries {
+            total.complete &= complete;
+            total.progress.hits += progress.hits;
+            total.progress.partitions += progress.partitions;
+            total.progress.partitions_done += progress.partitions_done;
+            total.progress.offsets_searched += progress.offsets_searched;
+            total.progress.read_bytes += progress.read_bytes;
+            total.groups_error = total.groups_error.or_else(|| groups_error.clone());
+            total.hints.clone_from(hints);
+        }
+        if total.progress.hits > 0 {
+            total.hints.clear();
+        }
+        total
+    }
+
     /// A line for each part of the range that may hold further hits, apart from the limits of the
     /// search.
     pub fn omissions(&self, topic: &str) -> Vec<String> {

@@ -1,5 +1,6 @@
 //! The description of a search.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -17,6 +18,20 @@ pub enum SearchKey {
     /// The stored bytes, or the decoded text of a key with a schema.
     Text(String),
     Bytes(Bytes),
+    /// Any of these texts. The list is sorted, and not empty.
+    AnyOf(Vec<Bytes>),
+}
+
+impl SearchKey {
+    /// The keys of a text that has one in each line; `None` if it has none.
+    pub fn of_lines(text: &str) -> Option<Self> {
+        let keys: BTreeSet<&str> = text.lines().filter(|line| !line.is_empty()).collect();
+        let first = keys.first()?;
+        if keys.len() == 1 {
+            return Some(Self::Text((*first).to_owned()));
+        }
+        Some(Self::AnyOf(keys.into_iter().map(|key| key.to_owned().into()).collect()))
+    }
 }
 
 /// The conditions, the range and the limits of a search. A record must meet all conditions.
@@ -91,17 +106,44 @@ impl FindRequest {
 
     pub(super) fn filter(&self) -> RecordFilter {
         let mut filter = RecordFilter::new();
-        filter.key = self.key.clone().map(|key| match key {
-            SearchKey::Text(text) => text.into(),
-            SearchKey::Bytes(bytes) => bytes,
-        });
+        match self.key.clone() {
+            Some(SearchKey::Text(text)) => filter.key = Some(text.into()),
+            Some(SearchKey::Bytes(bytes)) => filter.key = Some(bytes),
+            Some(SearchKey::AnyOf(keys)) => filter.keys = keys,
+            None => {}
+        }
         filter.key_part.clone_from(&self.key_contains);
-        filter.decodes_key = self.key_text().is_some() || self.key_contains.is_some();
+        filter.decodes_key = self.has_key_texts() || self.key_contains.is_some();
         filter.texts.clone_from(&self.contains);
         for (name, value) in &self.headers {
             filter = filter.header(name, value.clone());
         }
         self.fields.iter().fold(filter, |filter, field| field.add_to(filter))
+    }
+
+    /// Whether whole keys are given as texts, which may mean keys with a schema.
+    pub(super) const fn has_key_texts(&self) -> bool {
+        matches!(self.key, Some(SearchKey::Text(_) | SearchKey::AnyOf(_)))
+    }
+
+    /// Whether the search finds all records of its keys in a partition, and no others.
+    pub(crate) fn has_only_keys(&self) -> bool {
+        self.key.is_some()
+            && self.key_contains.is_none()
+            && self.headers.is_empty()
+            && self.fields.is_empty()
+            && self.contains.is_empty()
+            && self.from == StartAt::Earliest
+            && self.until == StartAt::Latest
+    }
+
+    /// Whether a condition has no text, as if it came from an unset variable.
+    pub(crate) fn has_empty_condition(&self) -> bool {
+        let filter = self.filter();
+        filter.key.as_ref().is_some_and(Bytes::is_empty)
+            || filter.texts.iter().chain(&filter.key_part).any(String::is_empty)
+            || self.headers.iter().any(|(_, value)| value.is_empty())
+            || self.fields.iter().any(|field| field.value().is_empty())
     }
 
     pub(super) fn key_text(&self) -> Option<&str> {

@@ -14,6 +14,7 @@ mod holds;
 mod key_order;
 mod list;
 mod loss;
+mod pattern;
 mod protection;
 pub(crate) mod settings;
 mod units;
@@ -37,6 +38,7 @@ pub use list::{
 };
 pub(crate) use loss::losses_of_letters;
 pub use loss::{MergeEffects, losses, losses_by_defaults, losses_by_offset, merge_effects};
+pub use pattern::{ChosenTopics, TopicRegex};
 pub use protection::{has_protection, refuse_protected, retention_to_keep};
 pub use settings::{MINIMUM, insync_replicas_min, refuse_seconds, seconds_refusal};
 pub use units::{Quantity, readable_value, typed_value};

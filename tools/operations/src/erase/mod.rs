@@ -1,0 +1,28 @@
+//! Erases chosen records from all copies that the cluster has, and reports what remains.
+//!
+//! An [`ErasurePlan`] finds the records, and changes nothing. An [`Erasure`] gives the brokers
+//! their orders and follows them. An [`ErasureReport`] describes either.
+//!
+//! Invariants:
+//!
+//! - An order names only records that the plan has read, each with the leader epoch of its batch.
+//!   So it cannot hit another record that an election has put at the same offset.
+//! - The result is `complete` only after a search without gaps, and a positive answer from the
+//!   controller and from every broker.
+//! - No state is kept. A repeated erasure finds what is left, and waits for the open orders.
+//! - A report has no condition, and no part of a record.
+
+mod batches;
+mod elsewhere;
+mod matches;
+mod partition;
+mod plan;
+mod report;
+mod request;
+mod run;
+mod verdict;
+
+pub use plan::ErasurePlan;
+pub use report::{ErasureReport, ErasureResult, PartitionState};
+pub use request::{ChosenRecords, ErasureRequest, PositionRange};
+pub use run::Erasure;
