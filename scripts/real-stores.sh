@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the drill and each way back of tiered storage against real servers on loopback: MinIO for S3, and Azurite for Azure.
+# Runs the drill, each way back of tiered storage and an erasure against real servers on loopback: MinIO for S3, and Azurite for Azure.
 #
 #   scripts/real-stores.sh                   both
 #   STORES=azurite scripts/real-stores.sh    only these
@@ -75,6 +75,6 @@ for store in ${STORES:-minio azurite}; do
         *) echo "STORES: expected minio or azurite, but got $store" >&2; exit 2 ;;
     esac
     echo "== $store"
-    "${CARGO:-cargo}" test --workspace --all-features --test tools -- --ignored remote::ways_back
+    "${CARGO:-cargo}" test --workspace --all-features --test tools -- --ignored remote::ways_back erasure::no_mark_stays_with_a_bucket
     stop
 done

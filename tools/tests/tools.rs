@@ -21,5 +21,6 @@ mod damage;
 mod faults;
 mod hostile;
 mod load;
+mod marks;
 mod month;
 mod prometheus;

@@ -4,9 +4,10 @@
 
 mod access;
 mod awkward;
-mod backup;
+pub mod backup;
 mod bench;
 mod command_line;
+mod erase;
 mod examples;
 mod find;
 mod groups;

@@ -6,7 +6,7 @@
 //! - `chaos`: Faults of every kind hit the controller and leaders. A checker judges all that
 //!   producers, consumers, a group, transactional copiers and the workers of a queue have seen.
 //!   Most topics are tiered, and their store fails, too. With `ALL=1` the cluster is secured, and
-//!   also has a compacted topic, rival schemas, mirrors and backups.
+//!   also has a compacted topic, rival schemas, mirrors, erasures and backups.
 //! - `checking`: `cluster check` and `/can-stop` refuse a stop that the cluster cannot afford.
 //!   `cluster status` and `top` name dead and sick brokers without waiting for them.
 //! - `leaders`: Leaders are killed, paused and isolated under load. No acknowledged record is lost,
@@ -21,6 +21,8 @@
 //!   from another replica, or reports them as lost.
 //! - `described`: Commands show the same lag through every broker, and name a controller that does
 //!   not answer and lost replicas.
+//! - `erasure`: Records are erased under kills, power cuts, damage, moves and uploads. No file of a
+//!   broker, the store or a backup has them afterwards, and all other records are unchanged.
 //! - `log_level`: The log level changes on all brokers at once, and no level logs a secret.
 //! - `majority`: With two of three voters killed, records stay readable, and `/readyz` and the
 //!   commands name the problem.
@@ -76,6 +78,7 @@ mod corrections;
 mod crash_of_all;
 mod damage;
 mod described;
+mod erasure;
 mod failover;
 mod faults;
 mod feed;

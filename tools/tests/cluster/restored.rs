@@ -17,6 +17,7 @@ use thalweg_queues::{UnfinishedJobs, import_save};
 use tokio::time::timeout;
 
 use super::brokers::all_topics;
+use super::workload::ERASED;
 
 /// The offsets of a partition before a run. The backup must have the records below them.
 #[derive(Clone, Copy, Debug)]
@@ -91,7 +92,8 @@ impl Manifest {
                     end >= floor.high_watermark,
                     "{topic}:{partition} ends at {end}: {floor:?}"
                 );
-                let log = Log { clusters, topic, partition, end, is_compacted };
+                let is_erased = topic == ERASED;
+                let log = Log { clusters, topic, partition, end, is_compacted, is_erased };
                 equal += log.compare(Isolation::ReadUncommitted, end).await;
                 if transactional.contains(&topic.as_str()) {
                     log.compare(Isolation::ReadCommitted, floor.last_stable).await;
@@ -176,6 +178,8 @@ struct Log<'a> {
     end: i64,
     /// Each cluster compacts at its own times, so either may lack a record.
     is_compacted: bool,
+    /// The original may have erased records since the backup.
+    is_erased: bool,
 }
 
 impl Log<'_> {
@@ -197,7 +201,9 @@ impl Log<'_> {
             let our_offset = offset(ours.as_ref());
             let their_offset = offset(theirs.as_ref());
             match our_offset.cmp(&their_offset) {
-                Ordering::Less => assert!(is_compacted, "{at}: only the copy has {ours:?}"),
+                Ordering::Less => {
+                    assert!(is_compacted || self.is_erased, "{at}: only the copy has {ours:?}");
+                }
                 Ordering::Greater => {
                     let may_lack = is_compacted || their_offset >= complete_end;
                     assert!(may_lack, "{at}: the copy lacks {theirs:?}");

@@ -14,6 +14,9 @@ pub const TOPICS: [&str; 3] = ["synced", "replicated", COMPACTED];
 
 pub const COMPACTED: &str = "compacted";
 
+/// The topic in which `make chaos ALL=1` erases records.
+pub const ERASED: &str = "erased";
+
 pub const PARTITIONS: i32 = 3;
 
 /// The number of records that a producer sends at a time, and the interval. All producers together

@@ -27,6 +27,7 @@ pub enum OffsetState {
     Marker,
     Compacted,
     Deleted,
+    Erased,
     Damaged,
     Repaired,
 }
@@ -85,7 +86,7 @@ pub const fn timestamp(day: i64) -> i64 {
 /// The names of the topics contain no word of [`Omission::named_in`].
 pub fn topics() -> Vec<AwkwardTopic> {
     use OffsetState::{
-        Aborted, Committed, Compacted, Damaged, Deleted, Marker, Open, Plain, Repaired,
+        Aborted, Committed, Compacted, Damaged, Deleted, Erased, Marker, Open, Plain, Repaired,
     };
 
     let mut compacted =
@@ -125,6 +126,7 @@ pub fn topics() -> Vec<AwkwardTopic> {
         topic("times", &[(Plain, 1), (Plain, 3), (Plain, 1), (Plain, 4), (Plain, 2)]),
         topic("imported", &[(Plain, 9), (Plain, 1), (Plain, 2), (Plain, 9), (Plain, 3)]),
         topic("shortened", &[(Deleted, 1), (Deleted, 2), (Plain, 3), (Plain, 4)]),
+        topic("erased", &[(Erased, 1), (Plain, 2), (Erased, 3), (Plain, 4), (Erased, 5)]),
         topic("broken", &[(Plain, 1), (Damaged, 2), (Plain, 3)]),
         topic("repaired", &[(Plain, 1), (Repaired, 2), (Plain, 3)]),
         compacted,

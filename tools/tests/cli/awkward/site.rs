@@ -236,6 +236,13 @@ impl AwkwardCluster {
             self.run(&format!("topic delete-records {} --before {} --yes", topic.name, last + 1))
                 .good();
         }
+        if topic.has(OffsetState::Erased) {
+            let offsets = topic.offsets_of(OffsetState::Erased);
+            let positions: Vec<_> = offsets.iter().map(|offset| format!("0/{offset}")).collect();
+            let positions = positions.join(" ");
+            self.run(&format!("erase {} {positions} --yes --accept large-share", topic.name))
+                .good();
+        }
         if topic.has(OffsetState::Compacted) {
             self.run(&format!("topic compact {}", topic.name)).good();
         }

@@ -50,6 +50,11 @@ fn every_line_for_finding_records_works() {
 }
 
 #[test]
+fn every_line_for_erasing_records_works() {
+    check("erasing", &["docs/operating/erasing.md"]);
+}
+
+#[test]
 fn every_line_for_exporting_records_works() {
     check("exporting", &["docs/develop/exporting.md"]);
 }

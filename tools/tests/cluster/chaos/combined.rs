@@ -7,6 +7,7 @@ use thalweg_harness::say;
 use thalweg_test::history::Journal;
 
 use super::backups::Backups;
+use super::erasures::Erasures;
 use super::features::FeatureCounts;
 use super::kafka::KafkaClients;
 use super::mirrors::Mirrors;
@@ -30,6 +31,7 @@ pub struct Combined {
     rivals: Rivals,
     mirrors: Mirrors,
     backups: Backups,
+    erasures: Erasures,
     visitors: Visitors,
     kafka: KafkaClients,
 }
@@ -48,6 +50,7 @@ impl Combined {
             compacted: start_load_with_pause(application, &[COMPACTED], COMPACTED_PAUSE).await,
             rivals: Rivals::start(|place| users.application(&cluster.address(place)), RIVALS_PACE),
             mirrors: Mirrors::start(cluster, application, journal).await,
+            erasures: Erasures::start(cluster).await,
             backups: Backups::start(cluster, journal),
             visitors: Visitors::start(users.visitor(&addresses), anonymous, journal.clone()),
             kafka: KafkaClients::start(cluster.client(), || users.kafka_application(&addresses))
@@ -62,6 +65,7 @@ impl Combined {
             ("subjects won by one of three rival schemas", self.rivals.subjects()),
             ("mirrored records delivered by a queue", self.mirrors.delivered()),
             ("backups completed", self.backups.completed()),
+            ("erasures completed", self.erasures.completed()),
             ("rounds in which all visitors were refused", self.visitors.refused()),
             ("records acknowledged with Kafka's acks=1", self.kafka.acknowledged()),
             ("restarts of a group that begins at the end", self.kafka.restarts()),
@@ -82,6 +86,7 @@ impl Combined {
         let sent = self.compacted.acknowledged();
         let compacted = self.compacted.finish().await.journal;
         self.kafka.finish().await;
+        self.erasures.finish(cluster).await;
         self.mirrors.finish(cluster).await;
         let mut stored = Vec::new();
         for place in 0..BROKERS {

@@ -30,6 +30,8 @@
 //!   all records and transactions that were committed before it began, the last record of every
 //!   key, the offsets of groups and queues, the schemas of its records, and the users with their
 //!   rights.
+//! - Erasures: The records of one person after the other are written and erased. No broker has a
+//!   file with an erased person, and each has all other records unchanged.
 //! - Kafka's protocol: A producer with `acks=1` loses no acknowledged record. A group that begins
 //!   at the end skips no record through its restarts, and gets none from before its first start.
 //! - Visitors: A user with a denial writes and reads, and a client without a login reads. Every
@@ -44,6 +46,7 @@ mod bits;
 mod combined;
 pub mod copiers;
 mod disks;
+mod erasures;
 mod faults;
 mod features;
 mod guest;
