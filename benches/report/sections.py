@@ -92,6 +92,7 @@ SECTIONS = [
     Section("scale", "scale.sh", 5, {"ROWS": SCALE_ROWS}, "SHRINK=10 IDLE_SECONDS=1"),
     Section("threads", "scale.sh", 3, {"ROWS": "threads unused"}, "SHRINK=10"),
     Section("background", "background.sh", 4, trial="SHRINK=10 MB=5 LOAD_SECONDS=3"),
+    Section("erasure", "erasure.sh", 10, trial="SIZE=256MiB LOAD_SECONDS=1"),
 ]
 
 
