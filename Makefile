@@ -20,7 +20,7 @@ ifdef THREADS
 export TOKIO_WORKER_THREADS := $(THREADS)
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-integration test-slow defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test testcontainers-image testcontainers-test helm-check cross bench bench-all bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-defaults kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker connect diagnoses schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores
+.PHONY: help demo demo-cluster demo-console run test test-integration test-slow defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test testcontainers-image testcontainers-test helm-check cross bench bench-all bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-defaults kafka-erased kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker connect diagnoses schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores
 
 # The targets that a contributor needs, in the order in which `make help` begins with them.
 EVERYDAY := demo run test test-integration test-slow lint fix verify reference book bench
@@ -222,7 +222,7 @@ bench-all: $(if $(THALWEG),,release) ## measure one build, and write every table
 	@python3 -B benches/report/measure_all.py
 
 # The first lines of each script say what it measures, and which time, disk and programs it needs.
-BENCHMARKS := workloads peers starts scale background moves tiering migration partitions search registry http
+BENCHMARKS := workloads peers starts scale background moves tiering migration partitions search registry http erasure
 .PHONY: $(BENCHMARKS:%=bench-%)
 $(BENCHMARKS:%=bench-%): bench-%:
 	@benches/$*.sh
@@ -248,6 +248,9 @@ kafka-clients: ## twelve Kafka clients against a broker, which is also killed: m
 
 kafka-defaults: ## five clients skip no record with their defaults, and Streams, Connect and Flink meet a deleted offset; needs Java, Maven, Go, Node, Python and libfaketime
 	@tools/support/interop/defaults.sh
+
+kafka-erased: ## twelve Kafka clients, Streams and Connect read topics with erased records; needs what kafka-clients needs
+	@tools/support/interop/erased.sh
 
 kafka-record: ## record real clients and a real Kafka, for the tests that compare our responses; needs `make kafka-clients` first
 	@tools/support/interop/record.sh
@@ -290,5 +293,5 @@ trash-clients: ## Java, librdkafka and franz-go run while their topics are delet
 tiering-kills: ## four clients read ten times what three brokers' disks hold, after kills; needs Java, Maven, Go and SeaweedFS
 	@KILLS=$(KILLS) tools/support/interop/tiering.sh
 
-real-stores: ## the drill and each way back of tiered storage against MinIO and Azurite; needs micromamba, Node and OpenSSL
+real-stores: ## the drill, each way back of tiered storage and an erasure against MinIO and Azurite; needs micromamba, Node and OpenSSL
 	@scripts/real-stores.sh
