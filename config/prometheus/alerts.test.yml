@@ -780,6 +780,32 @@ tests:
               summary: 'Topic orders on one is not compacted.'
               description: 'The last run failed in 1 of its partitions, for 15 minutes.'
 
+  - name: ThalwegErasureWaits is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_erasure_oldest_order_seconds{job="thalweg",instance="one"}'
+        values: '0+60x50 0x70'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegErasureWaits
+        exp_alerts: []
+
+  - name: ThalwegErasureWaits rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_erasure_oldest_order_seconds{job="thalweg",instance="one"}'
+        values: '0+60x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegErasureWaits
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              job: thalweg
+            exp_annotations:
+              summary: 'An erasure of records has not ended after an hour.'
+              description: '`thalweg cluster check` names the copy that it waits for.'
+
   - name: ThalwegTransactionHoldsReaders is silent
     interval: 1m
     input_series:

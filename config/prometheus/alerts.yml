@@ -232,6 +232,15 @@ groups:
           summary: 'Topic {{ $labels.topic }} on {{ $labels.instance }} is not compacted.'
           description: 'The last run failed in {{ $value }} of its partitions, for 15 minutes.'
 
+      - alert: ThalwegErasureWaits
+        expr: 'max by (job) (thalweg_erasure_oldest_order_seconds) > 3600'
+        for: 5m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'An erasure of records has not ended after an hour.'
+          description: '`thalweg cluster check` names the copy that it waits for.'
+
   # Replication between the brokers of a cluster.
   - name: thalweg replication
     rules:
