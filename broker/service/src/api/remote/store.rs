@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use thalweg_cluster::{CatalogName, KnownCatalog, StoreProblem};
-use thalweg_protocol::native::DescribedCatalog;
+use thalweg_protocol::native::{DescribedCatalog, ErasureWait};
 use thalweg_protocol::{ErrorCode, TopicPartition};
 use thalweg_tiering::{Objects, StoreError};
 use tokio::time::Instant;
@@ -13,6 +13,9 @@ use crate::tiering::{StoreWait, check_erasable};
 
 /// After this time a request that reads many objects begins no further object.
 const STEP_MAX: Duration = Duration::from_secs(2);
+
+/// The time for the metadata to catch up before the store is checked again.
+const RECHECK_PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) fn objects(services: &Services) -> Result<&Objects, Failure> {
     let cache = services.cache.as_ref().ok_or_else(|| {
@@ -58,7 +61,20 @@ pub(in crate::api) async fn check_erasure(
         Failure::new(ErrorCode::InvalidConfig, message)
     };
     let objects = objects(services)?;
-    in_time(timeout, async { check_erasable(objects, &image).await.map_err(refused) }).await
+    let check = async {
+        // Outdated metadata, as after a restart, lacks the cluster's newest catalog. So only a
+        // second check with current metadata refuses the store.
+        let mut is_last = false;
+        loop {
+            match check_erasable(objects, &image).await {
+                Err(reason) if reason.wait == ErasureWait::StoreUnusable && !is_last => {}
+                checked => return checked.map_err(refused),
+            }
+            is_last = services.table.has_current_settings();
+            tokio::time::sleep(RECHECK_PAUSE).await;
+        }
+    };
+    in_time(timeout, check).await
 }
 
 pub(super) fn described(catalog: KnownCatalog) -> DescribedCatalog {
