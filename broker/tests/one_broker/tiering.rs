@@ -1,23 +1,29 @@
 //! Tiered topics with a folder as the store.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
-use thalweg_client::{AlterTopic, AttachRemote, Client, Compression, PartitionTiers};
+use thalweg_client::{AlterTopic, AttachRemote, Client, Compression, ErasureRange, PartitionTiers};
 use thalweg_cluster::{Catalog, CatalogName};
 use thalweg_config::Text;
 use thalweg_harness::until_async;
 use thalweg_protocol::Offset;
+use thalweg_storage::object::ObjectName;
 use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, read, values};
 use thalweg_units::Millis;
 
 use crate::support::trash::{put_into_trash, restore};
 
 fn start(store: &Path) -> Fixture {
+    start_with_sweep_delay(store, Millis::new(100))
+}
+
+fn start_with_sweep_delay(store: &Path, delay: Millis) -> Fixture {
     Fixture::start_with(|config| {
         config.tiering.url = Some(Text(format!("file://{}", store.display())));
         config.tiering.interval_ms = Millis::new(100);
         config.tiering.upload_delay_ms = Millis::new(100);
-        config.tiering.sweep_delay_ms = Millis::new(100);
+        config.tiering.sweep_delay_ms = delay;
         config.storage.retention_check_interval_ms = Millis::new(100);
     })
 }
@@ -65,6 +71,93 @@ async fn records_move_to_the_store_and_are_swept() {
     assert!(count_objects(store.path()) > 0);
     assert_eq!(client.admin().delete_records("old", 0, 100).await.unwrap().get(), 100);
     until_async("the objects are swept", async || count_objects(store.path()) == 0).await;
+}
+
+/// The numbers of the records of [`fill`] that any file below `folder` has.
+fn numbers_in(folder: &Path) -> BTreeSet<usize> {
+    let mut found = BTreeSet::new();
+    for path in std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+    {
+        found.extend(numbers_in(&path));
+        let content = std::fs::read(&path).unwrap_or_default();
+        let content = String::from_utf8_lossy(&content);
+        for rest in content.split(&"x".repeat(500)).skip(1) {
+            let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
+            found.extend(digits.parse::<usize>().ok());
+        }
+    }
+    found
+}
+
+#[tokio::test]
+async fn deleted_records_leave_the_first_object() {
+    let store = tempfile::tempdir().unwrap();
+    let fixture = start(store.path());
+    let client = fixture.client();
+    fill(&client).await;
+    assert_eq!(numbers_in(store.path()), (0..100).collect());
+    client.admin().delete_records("old", 0, 41).await.unwrap();
+    let kept = (41..100).collect();
+    until_async("the records leave the store", async || numbers_in(store.path()) == kept).await;
+    let verified = client.admin().verify_remote("old", 0, Offset::new(41), true).await.unwrap();
+    assert!(verified.damaged.is_empty(), "{verified:?}");
+}
+
+/// The file of the object with this offset.
+fn object_with(folder: &Path, offset: i64) -> (PathBuf, ObjectName) {
+    let named = |entry: std::fs::DirEntry| {
+        let name = ObjectName::parse(entry.file_name().to_str()?)?;
+        (name.first..name.end).contains(&Offset::new(offset)).then(|| (entry.path(), name))
+    };
+    folder.read_dir().unwrap().flatten().find_map(named).unwrap()
+}
+
+#[tokio::test]
+async fn erasure_empties_the_store_without_the_sweep_delay() {
+    let store = tempfile::tempdir().unwrap();
+    let fixture = start_with_sweep_delay(store.path(), Millis::hours(1));
+    let client = fixture.client();
+    fill(&client).await;
+    let is_trimmed = async || tiers(&client).await.is_some_and(|it| it.local_start.get() > 20);
+    until_async("segments leave the disk", is_trimmed).await;
+    let id = client.admin().describe_topic("old").await.unwrap().id;
+    let folder = store.path().join(format!("{id}/0"));
+    // A deposed leader and a crash have left copies.
+    let (file, name) = object_with(&folder, 20);
+    let uncommitted = ObjectName { random: name.random ^ 1, ..name };
+    for copy in [uncommitted.to_string(), format!("{name}#1")] {
+        std::fs::copy(&file, folder.join(copy)).unwrap();
+    }
+    // This fills the cache.
+    assert_eq!(read(&client, "old", 100).await.len(), 100);
+    client.admin().delete_records("old", 0, 5).await.unwrap();
+
+    let range =
+        |offset| ErasureRange::new(Offset::new(offset)..Offset::new(offset + 1), Some(name.epoch));
+    let number = client.admin().erase_records("old", id, 0, &[range(20), range(98)]).await.unwrap();
+    let has_ended =
+        async || client.admin().erasures(&[id]).await.unwrap().iter().any(|it| it.ended >= number);
+    until_async("the order ends", has_ended).await;
+    let kept: BTreeSet<usize> = (5..100).filter(|number| ![20, 98].contains(number)).collect();
+    assert_eq!(numbers_in(store.path()), kept);
+    let all = numbered(&"x".repeat(500), 100);
+    let expected: Vec<_> = kept.iter().map(|number| all[*number].clone()).collect();
+    assert_eq!(values(&read(&client, "old", kept.len()).await), expected);
+    let verified = client.admin().verify_remote("old", 0, Offset::new(5), true).await.unwrap();
+    assert!(verified.damaged.is_empty(), "{verified:?}");
+}
+
+#[tokio::test]
+async fn cluster_that_only_reads_the_store_refuses_erasure() {
+    let store = tempfile::tempdir().unwrap();
+    let owner = start(store.path());
+    fill(&owner.client()).await;
+    let fixture = start(store.path());
+    let client = fixture.client();
+    client.admin().attach_remote(AttachRemote::new()).await.unwrap();
+    let id = client.admin().describe_topic("old").await.unwrap().id;
+    let refusal = client.admin().erase_records("old", id, 0, &[]).await.unwrap_err().to_string();
+    assert!(refusal.contains("only reads the store"), "{refusal}");
 }
 
 #[tokio::test]

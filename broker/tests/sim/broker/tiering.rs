@@ -1,18 +1,19 @@
 //! Tiered storage on one broker: executes the steps of the product's planners, each after a random
 //! delay, and runs retention.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use thalweg_cluster::{Catalog, ControllerRequest, Image, Ownership};
+use thalweg_cluster::{Catalog, ControllerRequest, ErasedCopy, Image, Ownership};
 use thalweg_partition::PartitionTable;
-use thalweg_protocol::BrokerId;
+use thalweg_protocol::{BrokerId, LeaderEpoch, TopicPartition};
 use thalweg_runtime::{Clock, Monotonic};
 use thalweg_service::tiering::{
-    BuildOrder, CatalogStep, CatalogWriter, Led, LogStarts, Mended, Mending, RetentionFacts,
-    SchemasConfirmation, Sweeper, UploadFacts, UploadStep, Uploads, led_partitions, newest_catalog,
-    store_catalog,
+    BuildOrder, CatalogStep, CatalogWriter, ErasureContext, Led, LogStarts, Mended, Mending,
+    RetentionFacts, SchemasConfirmation, StoreErasure, SweepScope, Sweeper, ThinningThread,
+    UploadFacts, UploadStep, Uploads, led_partitions, newest_catalog, store_catalog,
 };
 use thalweg_tiering::{Chain, Objects};
 
@@ -55,6 +56,8 @@ enum Work {
     Catalog(CatalogStep),
     Sweep(Arc<Catalog>),
     Mend(Box<Led>),
+    Erase(TopicPartition),
+    SweepForOrders,
 }
 
 #[derive(Debug)]
@@ -64,6 +67,7 @@ pub struct TieringDriver {
     starts: LogStarts,
     catalogs: CatalogWriter,
     sweeper: Sweeper,
+    erasures: BTreeMap<TopicPartition, StoreErasure>,
     /// Each with the time at which it takes effect and ends.
     pending: Vec<(Monotonic, Work)>,
     next_tick: Monotonic,
@@ -83,6 +87,7 @@ impl TieringDriver {
             starts: LogStarts::default(),
             catalogs: CatalogWriter::new(me, timing.uploads.interval),
             sweeper: Sweeper::new(timing.sweeps),
+            erasures: BTreeMap::new(),
             pending: Vec::new(),
             next_tick: Monotonic::ZERO,
             next_round: Monotonic::ZERO,
@@ -136,6 +141,9 @@ impl TieringDriver {
             self.begin_mending(&led, host, context);
             confirm_schemas(host);
         }
+        if is_round {
+            self.begin_erasures(&led, host, context);
+        }
         led.retain(|led| is_round || self.starts.is_urgent(led));
         if !host.awaits(&RequestPurpose::Retention) {
             let mut facts: Vec<_> = led.iter().map(RetentionFacts::of).collect();
@@ -163,6 +171,70 @@ impl TieringDriver {
         }
         for led in led.iter().filter(|led| led.head.is_some_and(|head| head.suspicion.is_some())) {
             self.begin(Work::Mend(Box::new(led.clone())), host.now, context);
+        }
+    }
+
+    /// Followers have no cache, so they only wait for their uploads from before the order.
+    fn begin_erasures(&mut self, led: &[Led], host: &Host<'_>, context: &mut ProcessContext<'_>) {
+        self.erasures.retain(|_, erasure| erasure.is_current(host.image));
+        if self
+            .pending
+            .iter()
+            .any(|(_, work)| matches!(work, Work::Erase(_) | Work::SweepForOrders))
+        {
+            return;
+        }
+        if self.catalogs.written().is_some() && SweepScope::ordered(host.image).next().is_some() {
+            self.begin(Work::SweepForOrders, host.now, context);
+        }
+        let upload_epochs = self.uploads.oldest_epochs();
+        for (topic_partition, order) in host.image.erasures().orders() {
+            let Ok(partition) = host.table.get(topic_partition) else { continue };
+            let entry = host.image.partition(topic_partition).unwrap();
+            if upload_epochs.get(&topic_partition).is_some_and(|it| *it < entry.leader_epoch) {
+                continue;
+            }
+            let leads = led.iter().any(|led| led.partition.topic_partition() == topic_partition);
+            if leads && host.objects.is_some() {
+                self.begin(Work::Erase(topic_partition), host.now, context);
+            } else if entry.leader != host.table.me()
+                && !partition.leads_in(LeaderEpoch::FIRST)
+                && partition.erasure().settled_store() < order.number
+            {
+                partition.erasure().settle_store(order.number);
+            }
+        }
+    }
+
+    fn erase(
+        &mut self,
+        topic_partition: TopicPartition,
+        host: &mut Host<'_>,
+        context: &mut ProcessContext<'_>,
+    ) {
+        let image = host.image;
+        let leads = image.partition(topic_partition).is_some_and(|it| it.leader == host.table.me());
+        let is_awaited = image.awaited_copies(topic_partition).contains(&ErasedCopy::Store);
+        let Some(partition) = host.table.get(topic_partition).ok().filter(|_| leads && is_awaited)
+        else {
+            return;
+        };
+        let begin = || StoreErasure::of(image, topic_partition).unwrap();
+        let erasure = self.erasures.entry(topic_partition).or_insert_with(begin);
+        let objects = host.objects.unwrap();
+        let number = erasure.number();
+        let settle = || {
+            objects.forget(topic_partition);
+            partition.erasure().settle_store(number);
+        };
+        let thread = ThinningThread::Current;
+        let attempt =
+            ErasureContext { objects, image: &|| Arc::clone(image), settle: &settle, thread };
+        let result = at_once(erasure.attempt(&attempt));
+        context.log(|| format!("erases {partition} in the store: {result:?}"));
+        if let Ok(confirmation) = result {
+            let request = ControllerRequest::ConfirmErasures { confirmations: vec![confirmation] };
+            host.submit(RequestPurpose::Heads, &request);
         }
     }
 
@@ -195,16 +267,33 @@ impl TieringDriver {
                 self.starts.list_read(&chain, oldest);
             }
             Work::Catalog(step) => self.write_catalog(step, host, context),
-            Work::Sweep(catalog) => self.sweep(&catalog, host, context),
+            Work::Sweep(catalog) => self.sweep(&catalog, SweepScope::All, host, context),
             Work::Mend(led) => self.mend(&led, host, context),
+            Work::Erase(topic_partition) => self.erase(topic_partition, host, context),
+            Work::SweepForOrders => {
+                if let Some(catalog) = self.catalogs.written().cloned() {
+                    self.sweep(&catalog, SweepScope::Orders, host, context);
+                }
+            }
         }
     }
 
-    fn sweep(&mut self, catalog: &Catalog, host: &mut Host<'_>, context: &mut ProcessContext<'_>) {
+    fn sweep(
+        &mut self,
+        catalog: &Catalog,
+        scope: SweepScope,
+        host: &mut Host<'_>,
+        context: &mut ProcessContext<'_>,
+    ) {
         let image = host.image;
         let now = host.clock.expiry_time();
-        let swept =
-            at_once(self.sweeper.sweep(host.objects.unwrap(), catalog, &|| Arc::clone(image), now));
+        let swept = at_once(self.sweeper.sweep(
+            host.objects.unwrap(),
+            catalog,
+            &|| Arc::clone(image),
+            now,
+            scope,
+        ));
         context.log(|| format!("sweeps from {}: {swept:?}", catalog.label().name));
         context.totals.note(Occurrence::SweptObject, swept.deleted_objects);
         if let Some(report) = swept.report(image) {
@@ -251,7 +340,7 @@ impl TieringDriver {
                 self.uploads.built(job, built, now);
             }
             UploadStep::Upload(job, built) => {
-                let stored = at_once(host.objects.unwrap().upload(&built));
+                let stored = at_once(host.objects.unwrap().writer().upload(&built));
                 let stored = stored.map_err(|it| it.to_string());
                 context.log(|| {
                     format!("uploads {}: {stored:?}", built.object.name.key(job.partition))

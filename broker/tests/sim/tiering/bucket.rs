@@ -115,12 +115,18 @@ impl SimulatedBucket {
         reply: StoreFuture<T>,
     ) -> StoreFuture<T> {
         let is_first = |known: &mut BTreeSet<String>| known.insert(format!("{operation:?} {key}"));
-        if !self.state().unanswered.as_mut().is_some_and(is_first) {
+        // Each test of conditional writes has a new name, so its requests are never repeated.
+        if is_test_object(key) || !self.state().unanswered.as_mut().is_some_and(is_first) {
             return reply;
         }
         let error = timed_out(operation, key);
         reply.map(|_| Err(error)).boxed()
     }
+}
+
+/// Whether the key belongs to a broker's test of conditional writes.
+pub fn is_test_object(key: &str) -> bool {
+    !key.contains('/')
 }
 
 fn timed_out(operation: StoreOperation, key: &str) -> StoreError {

@@ -243,11 +243,10 @@ impl Checks {
             for (topic_partition, head) in image.tiering().heads() {
                 if !checked.contains(&objects_of(topic_partition, head)) {
                     checked.push(objects_of(topic_partition, head));
-                    let committed = invariants.committed(topic_partition);
                     let result = self.objects.check(
                         (topic_partition, &head),
                         self.excused.of(topic_partition),
-                        committed,
+                        invariants,
                     );
                     result.map_err(|wrong| format!("{topic_partition}: {whose} {wrong}"))?;
                 }
@@ -269,11 +268,10 @@ impl Checks {
                 )
             })?;
             if before.tiering().head(topic_partition).is_none_or(|old| old.last != head.last) {
-                let committed = invariants.committed(topic_partition);
                 let result = self.objects.check(
                     (topic_partition, &head),
                     self.excused.of(topic_partition),
-                    committed,
+                    invariants,
                 );
                 match result.map_err(|wrong| format!("{topic_partition}: the image {wrong}"))? {
                     Some(last) => self.lasts.insert(topic_partition, last),

@@ -3,7 +3,8 @@
 //!
 //! Only a unit test plants `lead-with-other-outcome`. It needs the loss of a committed marker,
 //! which the checks of transactions forbid. `upload-undecided` has a random history in
-//! `defects::seeded`.
+//! `defects::seeded`. Tests of `thalweg-tiering` plant `unconditional-upload` and
+//! `stale-trailer-is-damage`.
 //!
 //! # The rules, each with its defect
 //!
@@ -37,6 +38,9 @@
 //! - `attach-keeps-heads`: Attaching adopts the heads of an unknown catalog.
 //! - `attach-keeps-epochs`: Attaching raises the leader epochs above those of the catalog.
 //! - `attach-with-next-number`: Taking a store over skips numbers of catalogs.
+//! - `unconditional-upload`: A first write needs an absent object.
+//! - `stale-trailer-is-damage`: A failed checksum first reloads the trailer.
+//! - `confirm-store-unlisted`: The store confirms an erasure after a listing of the folder.
 
 use thalweg_cluster::ControllerRequest;
 use thalweg_harness::assert_caught;

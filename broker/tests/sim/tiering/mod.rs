@@ -18,11 +18,12 @@
 //!
 //! `scripted` has fixed schedules for the faults that other brokers have had, and `defects` those
 //! for the other planted defects. `ways_back` has drills, take-overs, and stores that lose objects
-//! or return to an older copy.
+//! or return to an older copy. `erasure` has deleted and erased records.
 
 mod bucket;
 mod checks;
 mod defects;
+mod erasure;
 mod objects;
 mod operations;
 mod plan;
@@ -32,5 +33,5 @@ mod scripted;
 mod ways_back;
 
 pub use operations::TierOperation;
-pub use plan::{StoreAccess, Timing};
+pub use plan::{StoreAccess, Timing, choose_settings};
 pub use scenario::{PASSING_TOPIC, TieringScenario};

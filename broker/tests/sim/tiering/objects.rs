@@ -9,7 +9,7 @@ use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::batch::{AbortFilter, BatchReader};
 use thalweg_protocol::{AbortedTransaction, Isolation, Offset, ProducerId, TopicPartition};
 use thalweg_storage::Head;
-use thalweg_storage::object::{AttachPoints, BlockRead, ObjectRef};
+use thalweg_storage::object::{AttachPoints, BlockRead, ObjectRef, Thinning, WholeObject};
 use thalweg_tiering::{Chain, Objects};
 
 use super::bucket::SimulatedBucket;
@@ -23,6 +23,8 @@ pub fn place_of(offset: Offset) -> usize {
 #[derive(Debug)]
 struct Verified {
     bytes: Bytes,
+    /// The records below it were deleted, and not compared.
+    start: Offset,
     /// `None` in a lost range, and in a gap of a mirror.
     last: Option<Record>,
 }
@@ -77,7 +79,7 @@ impl StoredObjects {
         &mut self,
         (topic_partition, head): (TopicPartition, &Head),
         excused_end: Offset,
-        committed: &[Record],
+        invariants: &Invariants,
     ) -> Result<Option<Record>, String> {
         let objects = self.list(topic_partition, head)?;
         let mut last = None;
@@ -88,26 +90,50 @@ impl StoredObjects {
             let key = object.name.key(topic_partition);
             ensure(name.first == end, || format!("has a gap or an overlap at offset {end}"))?;
             end = name.end;
-            if !self.verified.contains_key(&key) {
+            let start = name.first.max(head.log_start);
+            if self.verified.get(&key).is_none_or(|known| start < known.start) {
                 ensure(!object.is_lost() || end <= excused_end, || {
                     format!("has lost the records of {name}, which nobody has deleted")
                 })?;
                 let bytes = self.bucket.store.object(&key).ok_or_else(|| unreadable(&name))?;
-                let last = self.compare(topic_partition, object, committed)?;
-                self.verified.insert(key.clone(), Verified { bytes, last });
+                let last = self.compare(topic_partition, object, start, invariants)?;
+                self.verified.insert(key.clone(), Verified { bytes, start, last });
             }
             last = self.verified[&key].last;
         }
         Ok(last)
     }
 
-    /// Reads the whole object, and returns its last record.
+    /// Checks that the objects of a head have no record that `thinning` names.
+    pub fn check_lacks(
+        &self,
+        topic_partition: TopicPartition,
+        head: &Head,
+        thinning: &Thinning,
+    ) -> CheckResult {
+        let is_rewritten = |key: &str| {
+            let whole = WholeObject::decode(self.bucket.store.object(key)?).ok()?;
+            whole.thinned(thinning).unwrap()
+        };
+        for object in self.list(topic_partition, head)? {
+            let key = object.name.key(topic_partition);
+            ensure(is_rewritten(&key).is_none(), || format!("deleted records stay in {key}"))?;
+        }
+        Ok(())
+    }
+
+    /// Reads the object from the offset `from` on, and returns its last record.
     fn compare(
         &mut self,
         topic_partition: TopicPartition,
         object: ObjectRef,
-        committed: &[Record],
+        mut from: Offset,
+        invariants: &Invariants,
     ) -> Result<Option<Record>, String> {
+        let committed = invariants.committed(topic_partition);
+        let erased = invariants.expected(topic_partition).map(|log| &log.erased);
+        let may_be_erased =
+            |it: &Record| erased.is_some_and(|all| all.contains_key(&(it.offset, it.epoch)));
         let name = object.name;
         let mut last = None;
         let chain = Chain {
@@ -116,7 +142,6 @@ impl StoredObjects {
             last: object,
             attach_points: AttachPoints::NONE,
         };
-        let mut from = name.first;
         while from < name.end && !object.is_lost() {
             let below = name.end;
             let isolation = Isolation::ReadCommitted;
@@ -125,13 +150,15 @@ impl StoredObjects {
             let read = read.map_err(|error| unreadable(&error))?;
             let batches = read.bytes().to_bytes().unwrap();
             let start = from;
-            let skip_gaps = |from: Offset| {
+            let skip_gaps = |from: Offset, shown: i64| {
                 let later = committed.iter().skip(place_of(from));
-                let gaps = later.take_while(|it| it.kind == RecordKind::Gap).count();
-                from.plus(i64::try_from(gaps).unwrap())
+                let gaps = later.take_while(|it| {
+                    it.kind == RecordKind::Gap || it.offset < shown && may_be_erased(it)
+                });
+                from.plus(i64::try_from(gaps.count()).unwrap())
             };
             for record in records_of(&batches).filter(|it| it.offset >= start.get()) {
-                from = skip_gaps(from);
+                from = skip_gaps(from, record.offset);
                 let known = committed.get(place_of(from));
                 ensure(known.is_some_and(|it| *it == record || it.is_unknown()), || {
                     format!("has {record:?} in the object {name}, but {known:?} is committed")
@@ -139,8 +166,9 @@ impl StoredObjects {
                 from = from.plus(1);
                 last = Some(record);
             }
-            if skip_gaps(from).min(name.end) > from {
-                from = skip_gaps(from);
+            let next = skip_gaps(from, read.next().get());
+            if next.min(name.end) > from {
+                from = next;
                 last = None;
             }
             ensure(from > start, || format!("has no record at offset {from} in {name}"))?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use fastrand::Rng;
-use thalweg_service::tiering::{SweepOptions, UploadOptions};
+use thalweg_service::tiering::{SweepOptions, ThinningThread, UploadOptions};
 use thalweg_storage::object::ObjectLimits;
 use thalweg_tiering::Objects;
 
@@ -33,7 +33,11 @@ impl Timing {
             limits: ObjectLimits { bytes_max: 1_000, block_bytes: 300, indexes_keys: true },
         },
         sweep_delay: Duration::from_millis(600),
-        sweeps: SweepOptions { hold: Duration::from_secs(10), listing_period: 2 },
+        sweeps: SweepOptions {
+            hold: Duration::from_secs(10),
+            listing_period: 2,
+            thread: ThinningThread::Current,
+        },
         step_ms_max: 1,
     };
 
@@ -51,7 +55,11 @@ impl Timing {
         Self {
             uploads: UploadOptions { delay, interval, memory_bytes_max, builds_max: 2, limits },
             sweep_delay,
-            sweeps: SweepOptions { hold: 2 * sweep_delay, listing_period: 3 },
+            sweeps: SweepOptions {
+                hold: 2 * sweep_delay,
+                listing_period: 3,
+                thread: ThinningThread::Current,
+            },
             step_ms_max: rng.choice([100, 2_000]).unwrap(),
         }
     }

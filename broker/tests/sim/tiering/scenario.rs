@@ -5,15 +5,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use fastrand::Rng;
 use futures_util::FutureExt;
 use thalweg_cluster::{AttachOrder, CatalogName, ControllerRequest, Image, Topic, TopicChange};
 use thalweg_protocol::{PartitionIndex, TopicPartition};
 use thalweg_service::tiering::{TakeOvers, VERSIONS_KEPT, newest_catalog};
-use thalweg_storage::object::{CATALOG_FOLDER, ObjectName};
+use thalweg_storage::object::{CATALOG_FOLDER, ObjectName, Thinning};
 use thalweg_tiering::{ObjectRange, Objects, SimFaults, SimStore, Store};
 
-use super::bucket::SimulatedBucket;
+use super::bucket::{SimulatedBucket, is_test_object};
 use super::checks::Checks;
 use super::objects::place_of;
 use super::plan::{STOP_UPLOADS, Setting, StoreAccess, Timing, choose_settings};
@@ -159,6 +160,20 @@ impl World {
         self.tiering_scenario().passing = Some(topic_partition);
         let workload = Workload { pause_ms_max: 300, slow_after_records: 100, ..plan.workload };
         Ok(ClientRole::Producer(Producer::new(topic_partition, 0, workload)))
+    }
+
+    /// The keys and the bytes of the objects of the partition's head.
+    pub fn objects_of(&self, partition: TopicPartition) -> Result<Vec<(String, Bytes)>, String> {
+        let image = self.invariants.image();
+        let scenario = self.tiering.as_ref().filter(|it| it.checks.is_owner(image));
+        let Some((scenario, head)) = scenario.zip(image.tiering().head(partition)) else {
+            return Ok(Vec::new());
+        };
+        let objects = scenario.checks.objects.list(partition, &head)?;
+        let keys = objects.iter().map(|object| object.name.key(partition));
+        Ok(keys
+            .filter_map(|key| Some((key.clone(), scenario.bucket.store.object(&key)?)))
+            .collect())
     }
 
     /// Checks the store, and the broker on this machine after an event.
@@ -317,6 +332,14 @@ impl World {
             let head = saved.ok_or_else(|| {
                 format!("{topic_partition} ends at {end}, but has the head {head:?}")
             })?;
+            // A take-over may spare deleted records.
+            if checks.newest.as_ref().is_some_and(|newest| newest.label().name.era() == 0) {
+                checks.objects.check_lacks(
+                    topic_partition,
+                    &head,
+                    &Thinning::below(head.log_start),
+                )?;
+            }
             needed.extend(
                 checks
                     .objects
@@ -325,7 +348,8 @@ impl World {
                     .map(|it| it.name.key(topic_partition)),
             );
         }
-        let orphan = bucket.store.keys().into_iter().find(|key| !needed.contains(key));
+        let mut keys = bucket.store.keys().into_iter();
+        let orphan = keys.find(|key| !needed.contains(key) && !is_test_object(key));
         orphan.map_or(Ok(()), |key| Err(format!("a needless object stays in the store: {key}")))
     }
 }

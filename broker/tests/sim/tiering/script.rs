@@ -58,7 +58,7 @@ impl Script {
     }
 
     /// A producer that writes only on request, and takes a new id if a leader does not know it.
-    fn producer(&self, id: i64) -> ClientRole {
+    pub(super) fn producer(&self, id: i64) -> ClientRole {
         let workload = Workload { may_lose: true, ..self.world.topic.as_ref().unwrap().workload };
         let mut producer = Producer::new(self.topic_partition, id, workload);
         producer.until = Duration::ZERO;
