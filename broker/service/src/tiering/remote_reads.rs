@@ -217,7 +217,8 @@ pub(crate) fn records_end(
 ) -> Offset {
     let mut end = partition.records_end(readable_end);
     let reader = partition.reader();
-    let (Some(cache), true) = (cache, reader.may_have_markers() && end <= reader.local_start())
+    let (Some(cache), true) =
+        (cache, partition.may_end_without_records() && end <= reader.local_start())
     else {
         return end;
     };
@@ -260,11 +261,11 @@ pub(crate) async fn pieces_below(
     else {
         return Ok(Vec::new());
     };
-    let key = search.filter.key.as_deref();
+    let keys = search.filter.indexed_keys();
     let isolation = search.isolation;
     let times = search.filter.times;
     let bytes_max = search.read_bytes_max;
-    let remote = RemoteSearch { chain, offsets, key, times, isolation, bytes_max };
+    let remote = RemoteSearch { chain, offsets, keys, times, isolation, bytes_max };
     let pieces = remote.load(require(cache, partition)?.objects()).await;
     pieces.map_err(|error| unavailable(partition, format!("a request to it has failed: {error}")))
 }

@@ -187,7 +187,10 @@ fn rebuilt_object_has_the_records_that_the_disk_still_has() {
     fixture.log.delete_below(Offset::new(2)).unwrap();
     let rebuilt = fixture.with_request(1 << 20, 200, |it| reader.rebuild_object(&it));
     fixture.keep(original.unwrap().unwrap());
-    now(fixture.objects.replace(&rebuilt.unwrap().unwrap())).unwrap();
+    let rebuilt = rebuilt.unwrap().unwrap();
+    let writer = fixture.objects.writer();
+    let condition = now(writer.current(rebuilt.partition, rebuilt.object.name)).unwrap();
+    now(writer.replace(&rebuilt, condition)).unwrap();
     let read = |from| now(fixture.objects.read(&fixture.chain(0), &read_from(from)));
     assert_eq!(next_good(&read(0).unwrap_err()), Some(2));
     assert_eq!(read(2).unwrap().next().get(), 4);
@@ -210,11 +213,16 @@ fn key_lookup_needs_two_requests() {
     (0..12).for_each(|_| fixture.append(5, None));
     fixture.upload(1 << 20, 200).unwrap();
     let trailer = now(fixture.objects.find(&fixture.chain(0), Offset::ZERO)).unwrap();
-    let find = |key: &[u8]| now(fixture.objects.batches_with_key(&trailer, key)).unwrap();
+    let find_any = |keys: &[&'static [u8]]| {
+        let keys: Vec<_> = keys.iter().copied().map(bytes::Bytes::from_static).collect();
+        now(fixture.objects.batches_with_keys(&trailer, &keys)).unwrap()
+    };
+    let find = |key: &'static [u8]| find_any(&[key]);
     let before = fixture.store.counts().gets;
     assert_eq!(find(b"2"), Some([2, 12, 22].map(Offset::new).to_vec()));
     assert_eq!(fixture.store.counts().gets - before, 2);
     assert_eq!(find(b"absent"), Some(Vec::new()));
+    assert_eq!(find_any(&[b"2", b"absent"]), find(b"2"));
     fixture.flip(0, usize::try_from(trailer.keys.unwrap().range().end).unwrap() - 1);
     assert_eq!(find(b"2"), None);
 }
