@@ -1,4 +1,5 @@
-//! Administration of topics, offsets, groups, transactions, access and the cluster.
+//! What operators and their tools need: the arguments and results of [`Admin`]'s methods for
+//! topics, offsets, groups, transactions, access and the cluster.
 
 mod access;
 mod backup;
@@ -13,6 +14,7 @@ mod group_details;
 mod group_lag;
 mod group_progress;
 mod groups;
+pub(crate) mod handle;
 mod invalid_records;
 mod job_states;
 mod jobs;
@@ -23,11 +25,11 @@ mod merge;
 mod mirrors;
 mod moves;
 mod overview;
-mod queues;
+pub(crate) mod queues;
 mod registry;
 mod remote;
 mod replica_compaction;
-mod topic;
+pub(crate) mod topic;
 mod topic_limits;
 mod transactions;
 mod trash;
@@ -39,12 +41,28 @@ use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{
     AlterTopicsRequest, ApiError, CompactTopic, CompactTopicsRequest, DeleteRecordsPartition,
     DeleteRecordsRequest, DeleteRecordsTopic, DescribeClusterRequest, DescribeClusterResponse,
-    DescribeTopicsRequest, DescribedTopic, EpochEnd, LeaderEpochPartition, LeaderEpochRequest,
+    DescribeTopicsRequest, DescribedTopic, LeaderEpochPartition, LeaderEpochRequest,
     LeaderEpochTopic, MetadataRequest, OffsetQuery, TopicMetadata, TopicResult,
 };
 use thalweg_protocol::{
     ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName,
 };
+
+pub use thalweg_protocol::native::{
+    AccessChange, BalancerState, BlockedMove, CheckClusterResponse as ClusterCheck, ClusterSetting,
+    ConfigSource, DescribeClusterResponse as ClusterDescription, DescribeMovesResponse as Moves,
+    DescribedBroker, DescribedConfig, DescribedCredential, DescribedDirectory, DescribedDrain,
+    DescribedGroup, DescribedMember, DescribedMove, DescribedOffset, DescribedTopicOffsets,
+    DescribedTransaction, DescribedUser, DescribedVoter, Elected, EpochEnd, ErasureWait,
+    ExplainAccessResponse as AccessDecision, Finding, FollowerProgress, GroupCoordinator,
+    GroupKind, GroupState, GroupSubscription, LastCopy, LeftoverKind, ListedGroup,
+    ListenerSecurity, MissingShard, MovedPartition, RebuildReplicasResponse as Rebuild,
+    RemoveBrokerResponse as BrokerRemoval, ReplicaMove, ReplicatedPartition, ReplicatedTopic,
+    SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId, StrayReplica,
+    TransactionState, TransactionTopic, UpgradeClusterResponse as ClusterUpgrade,
+    VotersResponse as Voters,
+};
+pub use thalweg_protocol::{BrokerEpoch, ClusterId, DirectoryId, ProducerEpoch, ProducerId};
 
 pub use access::{AccessListing, AlteredAccess, BrokerSecurity, RotatedPassword};
 pub use backup::{BatchPosition, StoredBatches};
@@ -60,6 +78,7 @@ pub use group_details::{GroupDetails, QueuePartition};
 pub use group_lag::StableEnd;
 pub use group_progress::{GroupProgress, PartitionProgress};
 pub use groups::{GroupListing, PlannedReset, ResetTo};
+pub(crate) use handle::Admin;
 pub use invalid_records::InvalidRecords;
 pub use job_states::{JobOutcome, JobState, QueueLimit};
 pub use jobs::{JobChange, JobList, JobQuery, LetterRef, UnfinishedJob};
@@ -71,18 +90,20 @@ pub use moves::{AlterCluster, PartitionMove};
 pub use overview::{
     BrokerClock, BrokerDiagnostics, BrokerSetting, ClusterOverview, ClusterProblem, ClusterProblems,
 };
-pub use queues::{GroupSetting, NewQueue, QueueEntries};
+pub use queues::{GroupSetting, QueueEntries};
 pub use registry::RegistryResponse;
 pub use remote::{
     AttachRemote, BrokerStore, HiddenOffsets, PartitionTiers, RemoteAttachment, RemoteCatalog,
     RemoteDamage, RemoteStatus, RemoteSweep, RemoteVerification, ReplacedOffsets, StoredCatalog,
     StoredCatalogs,
 };
-pub use topic::{AlterTopic, CompactionStatus, CreatedTopic, NewTopic, TopicListing};
+use topic::AlterTopic;
+pub use topic::{CompactionStatus, TopicListing};
 pub use topic_limits::TopicLimits;
 pub use transactions::TransactionListing;
 pub use trash::{DeleteTopic, DeletedTopic, RestoreTopic, TrashedTopic};
 
+pub use crate::attendance::VoterAttendance;
 use crate::client::Client;
 use crate::error::{AdminError, ConfigError};
 use crate::metadata::CachedTopic;
@@ -91,18 +112,6 @@ use crate::router::{ListedOffset, Router, TargetBroker, only};
 
 /// The most topics that a listing describes in one request, so that the response stays small.
 const DESCRIBED_MAX: usize = 500;
-
-/// Administers topics, groups, access and the cluster. Cheap to clone.
-///
-/// Each operation is retried until it succeeds, is refused for good, or the client's
-/// [`api_timeout`](crate::ClientBuilder::api_timeout) has passed.
-#[derive(Clone, Debug)]
-pub struct Admin {
-    router: Arc<Router>,
-    /// After [`Self::overview`], the addresses of the brokers that are worth asking, the best
-    /// first.
-    among: Option<Arc<[Arc<str>]>>,
-}
 
 impl Client {
     /// Administration of topics, groups and the cluster.

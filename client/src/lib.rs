@@ -49,7 +49,7 @@
 
 #![warn(missing_docs)]
 
-mod admin;
+pub mod admin;
 mod attendance;
 mod auth;
 mod client;
@@ -87,46 +87,17 @@ pub use thalweg_protocol::filter::{
     FieldComparison, FieldCondition, FilterError, HeaderCondition, Operator, RecordFilter,
 };
 pub use thalweg_protocol::native::{
-    AccessChange, Acks, ApiError, AssignedTopic, BalancerState, BlockedMove,
-    CheckClusterResponse as ClusterCheck, ClusterSetting, ConfigSource,
-    DescribeClusterResponse as ClusterDescription, DescribeMovesResponse as Moves, DescribedBroker,
-    DescribedConfig, DescribedCredential, DescribedDirectory, DescribedDrain, DescribedGroup,
-    DescribedMember, DescribedMove, DescribedOffset, DescribedPartition, DescribedTopic,
-    DescribedTopicOffsets, DescribedTransaction, DescribedUser, DescribedVoter, Elected, EpochEnd,
-    ErasureWait, ExplainAccessResponse as AccessDecision, Finding, FollowerProgress,
-    GroupCoordinator, GroupKind, GroupState, GroupSubscription, LastCopy, LeftoverKind,
-    ListedGroup, ListenerSecurity, MissingShard, MovedPartition, OffsetQuery,
-    RebuildReplicasResponse as Rebuild, RemoveBrokerResponse as BrokerRemoval, ReplicaMove,
-    ReplicatedPartition, ReplicatedTopic, ReplicationFactor,
-    SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId, StrayReplica,
-    TransactionState, TransactionTopic, UpgradeClusterResponse as ClusterUpgrade,
-    VotersResponse as Voters,
+    Acks, ApiError, AssignedTopic, DescribedPartition, DescribedTopic, OffsetQuery,
+    ReplicationFactor,
 };
 pub use thalweg_protocol::{
-    BrokerEpoch, BrokerId, ClusterId, DELIVER_AT_HEADER, DirectoryId, ErrorCode, GroupEpoch,
-    Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Retry,
-    TimestampMs, TopicId, TopicName, TopicNameError,
+    BrokerId, DELIVER_AT_HEADER, ErrorCode, GroupEpoch, Isolation, LeaderEpoch, MemberEpoch,
+    Offset, PartitionIndex, Retry, TimestampMs, TopicId, TopicName, TopicNameError,
 };
 
-pub use admin::{
-    AccessListing, Admin, AlterCluster, AlterTopic, AlteredAccess, AttachRemote, BatchPosition,
-    BrokerClock, BrokerLogLevel, BrokerSecurity, BrokerSetting, BrokerStore, ClusterOverview,
-    ClusterProblem, ClusterProblems, CompactionStatus, CopiedOffset, CreatedTopic, DeleteTopic,
-    DeletedTopic, DiskDrain, DiskMove, DiskMoves, GroupDetails, GroupListing, GroupProgress,
-    GroupSetting, HiddenOffsets, InvalidRecords, JobChange, JobList, JobOutcome, JobQuery,
-    JobState, LeaderChoice, LetterRef, LostLocks, MirrorAppend, MirrorEnds, MirrorError, NewQueue,
-    NewTopic, OfflineReplica, PartitionMove, PartitionProgress, PartitionTiers, PlannedReset,
-    QueueEntries, QueueLimit, QueuePartition, RegistryResponse, RemoteAttachment, RemoteCatalog,
-    RemoteDamage, RemoteStatus, RemoteSweep, RemoteVerification, ReplacedOffsets, ResetTo,
-    RestoreTopic, RotatedPassword, StableEnd, StoredBatches, StoredCatalog, StoredCatalogs,
-    TopicLimits, TopicListing, TransactionListing, TrashedTopic, UnfinishedJob, VoterChoice,
-};
-pub use admin::{
-    AwaitedCopy, ErasureRange, ErasureStatus, Leftover, OpenErasure, PartitionErasure,
-};
-pub use admin::{BrokerDiagnostics, DiskContent, TopicSpace};
-pub use admin::{ClientListing, ClientQuery, ClientRefusal, ClientUsage, ListedClient};
-pub use attendance::VoterAttendance;
+pub use admin::handle::Admin;
+pub use admin::queues::NewQueue;
+pub use admin::topic::{AlterTopic, CreatedTopic, NewTopic};
 pub use auth::PasswordMechanism;
 pub use client::Client;
 pub use config::{Addresses, ClientBuilder};

@@ -53,9 +53,9 @@ COMPATIBLE = {
 
 # The structs whose new fields broke the users of 0.1.0: their names in protocol and client.
 GROWN_STRUCTS = {
-    "DescribeClusterResponse": "client::ClusterDescription",
-    "DescribedBroker": "client::DescribedBroker",
-    "DescribedDirectory": "client::DescribedDirectory",
+    "DescribeClusterResponse": "client::admin::ClusterDescription",
+    "DescribedBroker": "client::admin::DescribedBroker",
+    "DescribedDirectory": "client::admin::DescribedDirectory",
     "DescribedPartition": "client::DescribedPartition",
     "DescribedTopic": "client::DescribedTopic",
 }

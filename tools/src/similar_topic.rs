@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use thalweg_client::TopicListing;
+use thalweg_client::admin::TopicListing;
 use thalweg_command::runtime::runtime;
 use thalweg_config::nearest;
 use thalweg_operations::failure::Failure;

@@ -3,7 +3,8 @@
 
 use std::path::Path;
 
-use thalweg_client::{BrokerId, NewTopic, Record, StartAt, VoterChoice};
+use thalweg_client::admin::VoterChoice;
+use thalweg_client::{BrokerId, NewTopic, Record, StartAt};
 use thalweg_config::{Address, BrokerConfig, Listener};
 use thalweg_harness::{until, until_async};
 use thalweg_test::internal::cluster::{

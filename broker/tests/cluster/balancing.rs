@@ -1,6 +1,7 @@
 //! The balancer with real brokers: usage reports, rounds on the controller, and their metrics.
 
-use thalweg_client::{AlterCluster, NewTopic};
+use thalweg_client::NewTopic;
+use thalweg_client::admin::AlterCluster;
 use thalweg_cluster::Partition;
 use thalweg_config::{Address, Balance, BrokerConfig};
 use thalweg_harness::{until, until_async};

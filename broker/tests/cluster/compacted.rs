@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use thalweg_client::admin::LeaderChoice;
 use thalweg_client::{
-    BrokerId, Client, DescribedPartition, LeaderChoice, NewTopic, OffsetQuery, Producer, Record,
-    StartAt,
+    BrokerId, Client, DescribedPartition, NewTopic, OffsetQuery, Producer, Record, StartAt,
 };
 use thalweg_harness::STEP_TIMEOUT;
 use thalweg_test::internal::cluster::{Cluster, number, partition_until, within};

@@ -8,9 +8,10 @@ mod missing;
 
 use std::path::PathBuf;
 
+use thalweg_client::admin::LeaderChoice;
 use thalweg_client::{
-    Acks, BrokerId, Client, CommitOffset, ConsumeError, DescribedPartition, LeaderChoice, NewTopic,
-    Offset, Record, StartAt,
+    Acks, BrokerId, Client, CommitOffset, ConsumeError, DescribedPartition, NewTopic, Offset,
+    Record, StartAt,
 };
 use thalweg_config::Address;
 use thalweg_harness::{until, until_async};

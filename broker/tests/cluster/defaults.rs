@@ -1,6 +1,7 @@
 //! Running partitions follow the cluster's defaults, and the longest retention of all brokers.
 
-use thalweg_client::{AlterCluster, BrokerId, Client, LeaderChoice, NewTopic, PartitionIndex};
+use thalweg_client::admin::{AlterCluster, LeaderChoice};
+use thalweg_client::{BrokerId, Client, NewTopic, PartitionIndex};
 use thalweg_config::{BrokerConfig, TopicOverrides};
 use thalweg_harness::until;
 use thalweg_test::internal::cluster::{

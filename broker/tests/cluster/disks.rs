@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use thalweg_client::admin::{DeleteTopic, LeaderChoice};
 use thalweg_client::{
-    Acks, BrokerId, Client, CommitOffset, DeleteTopic, DescribedPartition, LeaderChoice, Offset,
-    Record, StartAt,
+    Acks, BrokerId, Client, CommitOffset, DescribedPartition, Offset, Record, StartAt,
 };
 use thalweg_config::Address;
 use thalweg_harness::{Gate, copy_folder, until_async};

@@ -1,7 +1,8 @@
 //! Groups in a cluster: the coordinator's metrics for partitions that other brokers lead.
 
+use thalweg_client::admin::LeaderChoice;
 use thalweg_client::{
-    BrokerId, Client, CommitOffset, DescribedPartition, LeaderChoice, NewTopic, Offset, Record,
+    BrokerId, Client, CommitOffset, DescribedPartition, NewTopic, Offset, Record,
 };
 use thalweg_config::Address;
 use thalweg_harness::{until, until_async};

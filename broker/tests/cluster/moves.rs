@@ -6,7 +6,8 @@ mod neighbours;
 
 use std::path::PathBuf;
 
-use thalweg_client::{AlterCluster, BrokerId, Client, NewTopic, PartitionMove, Record};
+use thalweg_client::admin::{AlterCluster, PartitionMove};
+use thalweg_client::{BrokerId, Client, NewTopic, Record};
 use thalweg_config::BrokerConfig;
 use thalweg_harness::raw::Connection;
 use thalweg_harness::{until, until_async};

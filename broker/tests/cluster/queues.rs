@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use thalweg_client::admin::LeaderChoice;
 use thalweg_client::{
-    Acknowledgement, BrokerId, Client, CommitError, CommitOffset, Delivery, LeaderChoice,
-    LeaderEpoch, NewQueue, NewTopic, Offset, Record, StartAt, Verdict,
+    Acknowledgement, BrokerId, Client, CommitError, CommitOffset, Delivery, LeaderEpoch, NewQueue,
+    NewTopic, Offset, Record, StartAt, Verdict,
 };
 use thalweg_harness::raw::{Connection, newest_frame};
 use thalweg_harness::{CapturedLog, Gate, copy_folder, until, until_async};

@@ -3,7 +3,8 @@
 use std::fs::remove_dir_all;
 
 use thalweg_broker::{RecoverError, StoppedBroker};
-use thalweg_client::{BrokerId, Client, LeaderChoice, NewTopic};
+use thalweg_client::admin::LeaderChoice;
+use thalweg_client::{BrokerId, Client, NewTopic};
 use thalweg_test::internal::cluster::{
     Cluster, in_sync, number, publish, read, voters_until, within,
 };

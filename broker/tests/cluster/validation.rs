@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use thalweg_client::{AlterTopic, Client, LeaderChoice, NewTopic, Record};
+use thalweg_client::admin::LeaderChoice;
+use thalweg_client::{AlterTopic, Client, NewTopic, Record};
 use thalweg_config::{Address, BrokerConfig};
 use thalweg_harness::{Metrics, until, until_async};
 use thalweg_protocol::ErrorCode;

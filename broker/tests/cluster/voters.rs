@@ -1,7 +1,8 @@
 //! The choice of voters: by an operator, and when a voter has lost its disk or comes back with an
 //! older one.
 
-use thalweg_client::{BrokerId, NewTopic, VoterChoice};
+use thalweg_client::admin::VoterChoice;
+use thalweg_client::{BrokerId, NewTopic};
 use thalweg_cluster::VoterId;
 use thalweg_harness::{copy_folder, until, until_async};
 use thalweg_test::internal::cluster::{Cluster, start, within};

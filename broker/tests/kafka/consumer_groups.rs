@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use thalweg_client::{GroupKind, GroupState};
+use thalweg_client::admin::{GroupKind, GroupState};
 use thalweg_config::BrokerConfig;
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;

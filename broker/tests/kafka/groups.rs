@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use thalweg_client::{GroupKind, GroupState};
+use thalweg_client::admin::{GroupKind, GroupState};
 use thalweg_config::BrokerConfig;
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;

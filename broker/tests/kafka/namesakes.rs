@@ -1,7 +1,8 @@
 //! Kafka's clients know a topic by its name. They skip no record if that topic is deleted, restored
 //! or created again.
 
-use thalweg_client::{Admin, DeleteTopic, RestoreTopic};
+use thalweg_client::Admin;
+use thalweg_client::admin::{DeleteTopic, RestoreTopic};
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;

@@ -1,6 +1,6 @@
 //! Fetch sessions of the Java consumer, franz-go and kafka-python.
 
-use thalweg_client::RestoreTopic;
+use thalweg_client::admin::RestoreTopic;
 use thalweg_harness::until_async;
 use thalweg_protocol::PartitionIndex;
 use thalweg_protocol::kafka::ErrorCode;

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_client::{AdminError, Client, CompactionStatus, ErrorCode, Offset, Record, StartAt};
+use thalweg_client::admin::CompactionStatus;
+use thalweg_client::{AdminError, Client, ErrorCode, Offset, Record, StartAt};
 use thalweg_harness::until_async;
 use thalweg_test::internal::one_broker::{Fixture, create, numbered, publish, within};
 use thalweg_units::Millis;

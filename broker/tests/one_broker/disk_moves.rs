@@ -3,9 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use thalweg_client::{
-    Admin, AlterCluster, BrokerId, CommitOffset, Offset, PartitionIndex, Record, RestoreTopic,
-};
+use thalweg_client::admin::{AlterCluster, RestoreTopic};
+use thalweg_client::{Admin, BrokerId, CommitOffset, Offset, PartitionIndex, Record};
 use thalweg_config::BrokerConfig;
 use thalweg_harness::{copy_folder, until, until_async};
 use thalweg_test::internal::one_broker::{

@@ -5,10 +5,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use thalweg_client::{
-    Admin, CommitOffset, Compression, ErasureRange, ErrorCode, LeftoverKind, Offset, Record,
-    StrayId, TopicId,
-};
+use thalweg_client::admin::{ErasureRange, LeftoverKind, StrayId};
+use thalweg_client::{Admin, CommitOffset, Compression, ErrorCode, Offset, Record, TopicId};
 use thalweg_harness::until_async;
 use thalweg_test::internal::one_broker::{Fixture, create, read, values, within};
 

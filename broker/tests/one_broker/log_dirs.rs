@@ -1,6 +1,7 @@
 //! Log directories that are locked, foreign, missing or read-only.
 
-use thalweg_client::{AlterTopic, ConsumeError, DeleteTopic, ErrorCode, NewTopic, StartAt};
+use thalweg_client::admin::DeleteTopic;
+use thalweg_client::{AlterTopic, ConsumeError, ErrorCode, NewTopic, StartAt};
 use thalweg_config::Address;
 use thalweg_harness::raw::Connection;
 use thalweg_harness::{copy_folder, until};

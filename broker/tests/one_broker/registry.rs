@@ -1,7 +1,8 @@
 //! The schema registry with its real log. `broker/registry/tests/` has the routes.
 
 use serde_json::{Value, json};
-use thalweg_client::{Admin, AdminError, AlterTopic, Client, MirrorAppend, NewTopic, Record};
+use thalweg_client::admin::MirrorAppend;
+use thalweg_client::{Admin, AdminError, AlterTopic, Client, NewTopic, Record};
 use thalweg_harness::Metrics;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs};

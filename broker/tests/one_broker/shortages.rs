@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use thalweg_client::DeleteTopic;
+use thalweg_client::admin::DeleteTopic;
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_test::internal::one_broker::{
     Fixture, create, numbered, publish, read, values, within,

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use thalweg_client::{AlterTopic, AttachRemote, Client, Compression, ErasureRange, PartitionTiers};
+use thalweg_client::admin::{AttachRemote, ErasureRange, PartitionTiers};
+use thalweg_client::{AlterTopic, Client, Compression};
 use thalweg_cluster::{Catalog, CatalogName};
 use thalweg_config::Text;
 use thalweg_harness::until_async;

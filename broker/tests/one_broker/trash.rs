@@ -4,10 +4,8 @@
 use std::fs;
 use std::path::PathBuf;
 
-use thalweg_client::{
-    Admin, CommitOffset, ConsumeError, DeleteTopic, ErrorCode, Offset, RestoreTopic, StartAt,
-    TopicId,
-};
+use thalweg_client::admin::{DeleteTopic, RestoreTopic};
+use thalweg_client::{Admin, CommitOffset, ConsumeError, ErrorCode, Offset, StartAt, TopicId};
 use thalweg_harness::{copy_folder, until, until_async};
 use thalweg_test::internal::one_broker::{
     Fixture, create, numbered, publish, read, values, within,

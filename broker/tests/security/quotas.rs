@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use thalweg_client::{Client, ClientQuery, ListedClient, NewTopic, Record, StartAt};
+use thalweg_client::admin::{ClientQuery, ListedClient};
+use thalweg_client::{Client, NewTopic, Record, StartAt};
 use thalweg_config::{AccessMode, TlsMode};
 use thalweg_harness::raw::{Connection, kafka_frame, newest_frame};
 use thalweg_harness::{until_async, within};

@@ -4,7 +4,8 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
 use thalweg_broker::StartError;
-use thalweg_client::{AccessChange, Client, ClientBuilder, NewTopic, Tls};
+use thalweg_client::admin::AccessChange;
+use thalweg_client::{Client, ClientBuilder, NewTopic, Tls};
 use thalweg_config::{AccessMode, BrokerConfig, ConfigSources, TlsMode};
 use thalweg_harness::CapturedLog;
 use thalweg_test::internal::security::{ADMIN_PASSWORD, Secured};

@@ -1,7 +1,8 @@
 //! A full disk refuses records before any write fails, continues to serve reads, and accepts
 //! records again as soon as it has space.
 
-use thalweg_client::{ConsumedRecord, DeleteTopic, ErrorCode, NewTopic, Offset, SendError};
+use thalweg_client::admin::DeleteTopic;
+use thalweg_client::{ConsumedRecord, ErrorCode, NewTopic, Offset, SendError};
 use thalweg_harness::until_blocking;
 
 use crate::simulated_disk::machine::{BrokerOnDisk, TOPIC};

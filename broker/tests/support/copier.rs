@@ -1,7 +1,8 @@
 //! Plays the copier of the mirror `t`, with batches that the test makes up.
 
 use bytes::Bytes;
-use thalweg_client::{Client, MirrorAppend, MirrorEnds, MirrorError, NewTopic};
+use thalweg_client::admin::{MirrorAppend, MirrorEnds, MirrorError};
+use thalweg_client::{Client, NewTopic};
 use thalweg_harness::{until_async, within};
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS, patched_head};

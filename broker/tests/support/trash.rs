@@ -1,6 +1,7 @@
 //! Deletes topics into the trash, and restores them.
 
-use thalweg_client::{Client, RestoreTopic};
+use thalweg_client::Client;
+use thalweg_client::admin::RestoreTopic;
 use thalweg_harness::within;
 use thalweg_protocol::TopicId;
 

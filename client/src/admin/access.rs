@@ -146,7 +146,7 @@ impl Admin {
     /// ```no_run
     /// # async fn example(admin: thalweg_client::Admin, password: &str)
     /// #     -> Result<(), thalweg_client::AdminError> {
-    /// use thalweg_client::AccessChange;
+    /// use thalweg_client::admin::AccessChange;
     /// use thalweg_client::access::{Acl, Operation, Pattern, ResourceKind};
     ///
     /// let orders = Pattern::literal(ResourceKind::Topic, "orders");

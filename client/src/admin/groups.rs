@@ -330,7 +330,8 @@ impl Admin {
     ///
     /// ```no_run
     /// # async fn example(admin: thalweg_client::Admin) -> Result<(), Box<dyn std::error::Error>> {
-    /// use thalweg_client::{CommitOffset, ResetTo, StartAt};
+    /// use thalweg_client::admin::ResetTo;
+    /// use thalweg_client::{CommitOffset, StartAt};
     ///
     /// let to = ResetTo::At(StartAt::Earliest);
     /// let planned = admin.plan_group_reset("alerts", "earthquakes", None, to).await?;

@@ -14,7 +14,8 @@ use crate::router::TargetBroker;
 /// A change to the placement of a partition.
 ///
 /// ```
-/// use thalweg_client::{BrokerId, PartitionMove};
+/// use thalweg_client::admin::PartitionMove;
+/// use thalweg_client::BrokerId;
 ///
 /// let change = PartitionMove::to("events", 0, [4, 2, 3].map(BrokerId::new));
 /// ```
@@ -59,7 +60,7 @@ impl PartitionMove {
 /// Changes to the cluster's settings, applied all together or not at all.
 ///
 /// ```
-/// use thalweg_client::AlterCluster;
+/// use thalweg_client::admin::AlterCluster;
 ///
 /// let change = AlterCluster::new().set("balance", "off").reset("heal_after_ms");
 /// ```

@@ -149,7 +149,7 @@ impl Admin {
     }
 
     /// The state of a queue in each partition with a start offset, for a backup or for
-    /// [`CopiedOffset::entries`](crate::CopiedOffset::entries).
+    /// [`CopiedOffset::entries`](crate::admin::CopiedOffset::entries).
     pub async fn export_queue(&self, group: &str) -> Result<Vec<QueueEntries>, AdminError> {
         let operation = format!("export queue {group}");
         let request = ExportQueueRequest { group: group.to_owned() };

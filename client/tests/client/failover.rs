@@ -9,8 +9,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use thalweg_client::admin::ClusterId;
 use thalweg_client::{
-    Client, ClusterId, ConnectionEvent, Consumer, GroupEvent, Offset, Producer, Record, StartAt,
+    Client, ConnectionEvent, Consumer, GroupEvent, Offset, Producer, Record, StartAt,
 };
 use thalweg_harness::until;
 use tokio::sync::Semaphore;

@@ -4,9 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use thalweg_client::{
-    Admin, AdminError, Client, ClientBuilder, DeleteTopic, DescribedTopic, NewTopic,
-};
+use thalweg_client::admin::DeleteTopic;
+use thalweg_client::{Admin, AdminError, Client, ClientBuilder, DescribedTopic, NewTopic};
 use thalweg_command::broker::ChildBroker;
 use thalweg_command::context::{self, CredentialOptions, Prompt};
 use thalweg_launcher::process::ANY_PORT;

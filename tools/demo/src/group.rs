@@ -6,9 +6,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde::Serialize;
-use thalweg_client::{
-    Admin, AdminError, Client, DescribedGroup, DescribedOffset, ErrorCode, GroupState,
-};
+use thalweg_client::admin::{DescribedGroup, DescribedOffset, GroupState};
+use thalweg_client::{Admin, AdminError, Client, ErrorCode};
 use thalweg_command::console::Console;
 use thalweg_command::runtime::spawn;
 use thalweg_command::table::Table;
@@ -321,10 +320,8 @@ fn has_all(counted: &Counts, offset: &DescribedOffset) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use thalweg_client::{
-        DescribedTopicOffsets, GroupEpoch, GroupKind, LeaderEpoch, Offset, PartitionIndex,
-        TimestampMs, TopicId,
-    };
+    use thalweg_client::admin::{DescribedTopicOffsets, GroupKind};
+    use thalweg_client::{GroupEpoch, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
 
     use super::*;
 

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
-use thalweg_client::{Admin, MirrorEnds};
+use thalweg_client::Admin;
+use thalweg_client::admin::MirrorEnds;
 use thalweg_operations::Failure;
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::migration::{MigrationFinding, MigrationState};

@@ -12,7 +12,8 @@ use thalweg_client::access::{
     Acl, AclFilter, Operation, Permission, Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue,
     ResourceKind,
 };
-use thalweg_client::{AccessChange, Admin, AdminError, ErrorCode};
+use thalweg_client::admin::AccessChange;
+use thalweg_client::{Admin, AdminError, ErrorCode};
 use thalweg_operations::migration::StateEntry;
 use thalweg_operations::{Failure, values};
 use thalweg_verdicts::table::verify;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{DescribedBroker, DescribedDirectory};
+use thalweg_client::admin::{DescribedBroker, DescribedDirectory};
 use thalweg_problems::{Problem, ProblemKind};
 
 use crate::values;
@@ -191,7 +191,7 @@ fn cause_of_sickness(broker: &DescribedBroker) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use thalweg_client::{DirectoryId, Finding};
+    use thalweg_client::admin::{DirectoryId, Finding};
     use thalweg_harness::samples::broker;
 
     use super::*;

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::MissingShard;
+use thalweg_client::admin::MissingShard;
 
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;

@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use thalweg_client::{
-    Admin, AdminError, ErrorCode, RestoreTopic, TimestampMs, TopicId, TrashedTopic,
-};
+use thalweg_client::admin::{RestoreTopic, TrashedTopic};
+use thalweg_client::{Admin, AdminError, ErrorCode, TimestampMs, TopicId};
 
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;

@@ -6,9 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use thalweg_client::{
-    Admin, AdminError, CallError, Offset, PartitionIndex, ProducerId, TimestampMs, TransactionState,
-};
+use thalweg_client::admin::{ProducerId, TransactionState};
+use thalweg_client::{Admin, AdminError, CallError, Offset, PartitionIndex, TimestampMs};
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::native::{

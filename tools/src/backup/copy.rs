@@ -30,10 +30,8 @@ use std::fmt;
 use std::ops::Range;
 
 use bytes::Bytes;
-use thalweg_client::{
-    Admin, AdminError, BatchPosition, DescribedPartition, LeaderEpoch, Offset, OffsetQuery,
-    StoredBatches,
-};
+use thalweg_client::admin::{BatchPosition, StoredBatches};
+use thalweg_client::{Admin, AdminError, DescribedPartition, LeaderEpoch, Offset, OffsetQuery};
 use thalweg_command::runtime::Runtime;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;

@@ -21,7 +21,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
-use thalweg_client::{PartitionIndex, ProducerId};
+use thalweg_client::PartitionIndex;
+use thalweg_client::admin::ProducerId;
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{Batch, BatchReader, patched_head};
 use thalweg_protocol::native::TransactionalOffset;

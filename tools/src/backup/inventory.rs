@@ -11,10 +11,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use thalweg_client::access::{AclFilter, Permission, ResourceKind, WILDCARD};
+use thalweg_client::admin::{
+    ConfigSource, DescribedConfig, DescribedGroup, GroupDetails, GroupProgress, QueueEntries,
+    QueuePartition,
+};
 use thalweg_client::{
-    Admin, AdminError, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic, ErrorCode,
-    GroupDetails, GroupProgress, Offset, PartitionIndex, QueueEntries, QueuePartition, TopicId,
-    TopicName,
+    Admin, AdminError, DescribedTopic, ErrorCode, Offset, PartitionIndex, TopicId, TopicName,
 };
 use thalweg_cluster::{ClusterSettings, ExportedAccess, TopicSettings};
 use thalweg_config::DEAD_LETTER_TOPIC;

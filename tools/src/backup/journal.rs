@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use serde::{Deserialize, Serialize};
-use thalweg_client::{ClusterId, PartitionIndex, TopicId};
+use thalweg_client::admin::ClusterId;
+use thalweg_client::{PartitionIndex, TopicId};
 use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
 use thalweg_safeguards::MutexExt;

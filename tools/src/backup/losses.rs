@@ -8,7 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use thalweg_client::{BatchPosition, LeaderEpoch, Offset, StoredBatches, TopicId, TopicName};
+use thalweg_client::admin::{BatchPosition, StoredBatches};
+use thalweg_client::{LeaderEpoch, Offset, TopicId, TopicName};
 use thalweg_config::restrictions;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::count;

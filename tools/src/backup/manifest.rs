@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use thalweg_client::{ClusterId, PartitionIndex, TopicId, TopicName};
+use thalweg_client::admin::ClusterId;
+use thalweg_client::{PartitionIndex, TopicId, TopicName};
 use thalweg_config::{SCHEMA_REGISTRY, TopicConfig, TopicOverrides};
 use thalweg_operations::Failure;
 use thalweg_operations::values::printable;

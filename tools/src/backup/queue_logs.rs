@@ -14,9 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use thalweg_client::admin::{BatchPosition, StoredBatches};
 use thalweg_client::{
-    Admin, AdminError, BatchPosition, ErrorCode, LeaderEpoch, ListedOffset, Offset, OffsetQuery,
-    StoredBatches, TopicId,
+    Admin, AdminError, ErrorCode, LeaderEpoch, ListedOffset, Offset, OffsetQuery, TopicId,
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::is_tiered;

@@ -3,9 +3,9 @@
 //! A producer registers a schema before it uses the id. So a copy of `_schemas` that begins after
 //! all other copies have ended has the schema of each record in the backup.
 
+use thalweg_client::admin::BatchPosition;
 use thalweg_client::{
-    Admin, AdminError, BatchPosition, DescribedTopic, ErrorCode, LeaderEpoch, Offset,
-    PartitionIndex,
+    Admin, AdminError, DescribedTopic, ErrorCode, LeaderEpoch, Offset, PartitionIndex,
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::schemas::is_registry_topic;

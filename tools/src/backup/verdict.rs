@@ -15,7 +15,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use thalweg_client::{ClusterId, PartitionIndex, ProducerId, TopicId, TopicName};
+use thalweg_client::admin::{ClusterId, ProducerId};
+use thalweg_client::{PartitionIndex, TopicId, TopicName};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{count, printable};
 use thalweg_protocol::native::SCHEMAS_TOPIC;

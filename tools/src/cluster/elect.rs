@@ -3,7 +3,8 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
-use thalweg_client::{Admin, AdminError, BrokerId, DescribedPartition, ErrorCode, LeaderChoice};
+use thalweg_client::admin::LeaderChoice;
+use thalweg_client::{Admin, AdminError, BrokerId, DescribedPartition, ErrorCode};
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::{Fingerprint, Preview};

@@ -4,7 +4,7 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use clap_complete::engine::CompletionCandidate;
 use serde::Serialize;
-use thalweg_client::{AlterCluster, ClusterSetting};
+use thalweg_client::admin::{AlterCluster, ClusterSetting};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_config::Defaults;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use thalweg_client::ClusterDescription;
+use thalweg_client::admin::ClusterDescription;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::broker_state::BrokerState;

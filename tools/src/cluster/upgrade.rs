@@ -2,7 +2,8 @@
 
 use clap::Args;
 use serde::Serialize;
-use thalweg_client::{Admin, ClusterUpgrade};
+use thalweg_client::Admin;
+use thalweg_client::admin::ClusterUpgrade;
 use thalweg_cluster::SHARE_DISKS;
 use thalweg_command::console::Console;
 use thalweg_config::{Defaults, TRASH_MS};

@@ -2,7 +2,8 @@
 
 use clap::Args;
 use serde::Serialize;
-use thalweg_client::{Admin, BrokerId, ClusterOverview, DescribedVoter, VoterChoice, Voters};
+use thalweg_client::admin::{ClusterOverview, DescribedVoter, VoterChoice, Voters};
+use thalweg_client::{Admin, BrokerId};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::broker_state::BrokerState;

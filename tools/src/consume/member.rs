@@ -13,9 +13,10 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use thalweg_client::admin::GroupState;
 use thalweg_client::{
-    Client, ConsumeError, ConsumedRecord, Consumer, Event, GroupEvent, GroupPartition, GroupState,
-    Offset, TimestampMs,
+    Client, ConsumeError, ConsumedRecord, Consumer, Event, GroupEvent, GroupPartition, Offset,
+    TimestampMs,
 };
 use thalweg_command::console::Console;
 use thalweg_command::signals::EndSignals;

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{DescribedGroup, TimestampMs};
+use thalweg_client::TimestampMs;
+use thalweg_client::admin::DescribedGroup;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::clock::wall_clock;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use thalweg_client::{DescribedGroup, GroupState};
+use thalweg_client::admin::{DescribedGroup, GroupState};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;

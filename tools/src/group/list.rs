@@ -1,7 +1,7 @@
 //! `thalweg group list`.
 
 use clap::{Args, ValueEnum};
-use thalweg_client::GroupState;
+use thalweg_client::admin::GroupState;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{ResetTo, StartAt};
+use thalweg_client::StartAt;
+use thalweg_client::admin::ResetTo;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;

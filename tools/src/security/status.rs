@@ -3,7 +3,8 @@
 
 use clap::Args;
 use serde::Serialize;
-use thalweg_client::{Admin, AdminError, BrokerSecurity, SecurityStatus, TimestampMs};
+use thalweg_client::admin::{BrokerSecurity, SecurityStatus};
+use thalweg_client::{Admin, AdminError, TimestampMs};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::FailureKind;

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use thalweg_client::DescribedMove;
+use thalweg_client::admin::DescribedMove;
 use thalweg_operations::clients::ShownRefusal;
 use thalweg_operations::monitor::{
     Diagnosed, Figures, Followed, MonitoredGroup, MonitoredTopic, QueueFindings, QueueRecords,

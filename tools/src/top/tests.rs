@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
+use thalweg_client::admin::{
+    ClientListing, DescribedBroker, DescribedGroup, GroupKind, GroupState, ListedClient,
+    MissingShard,
+};
 use thalweg_client::{
-    BrokerId, ClientListing, DescribedBroker, DescribedGroup, DescribedPartition, DescribedTopic,
-    ErrorCode, GroupEpoch, GroupKind, GroupState, LeaderEpoch, ListedClient, MissingShard, Offset,
+    BrokerId, DescribedPartition, DescribedTopic, ErrorCode, GroupEpoch, LeaderEpoch, Offset,
     PartitionIndex, TopicId,
 };
 use thalweg_operations::broker_state::BrokerState;

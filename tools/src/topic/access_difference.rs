@@ -6,7 +6,7 @@ use serde::Serialize;
 use thalweg_client::access::{
     ADMIN, ANONYMOUS, Acl, AclFilter, Permission, Quota, TOKEN_GROUP_PREFIX, WILDCARD,
 };
-use thalweg_client::{AccessChange, AccessListing};
+use thalweg_client::admin::{AccessChange, AccessListing};
 use thalweg_operations::access::{
     ShownQuota, canonical, is_own_prefix, quota_in_words, refuse_overlap,
 };

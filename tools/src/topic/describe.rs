@@ -4,7 +4,8 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{BrokerId, ConfigSource, DescribedTopic, PartitionIndex};
+use thalweg_client::admin::ConfigSource;
+use thalweg_client::{BrokerId, DescribedTopic, PartitionIndex};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::clients::{self, ShownClient};

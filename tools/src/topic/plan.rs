@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use thalweg_client::{Admin, AdminError, AlterTopic, ErrorCode, NewTopic, TopicListing};
+use thalweg_client::admin::TopicListing;
+use thalweg_client::{Admin, AdminError, AlterTopic, ErrorCode, NewTopic};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use thalweg_client::{AlterCluster, ClusterSetting, TopicListing};
+use thalweg_client::admin::{AlterCluster, ClusterSetting, TopicListing};
 use thalweg_config::{Defaults, RuleDemand, SettingBound, TopicConfig, TopicRule};
 
 use super::difference::Difference;

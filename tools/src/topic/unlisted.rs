@@ -3,10 +3,10 @@
 
 use clap::Args;
 use serde::Serialize;
-use thalweg_client::TopicListing;
 use thalweg_client::access::{
     Acl, Operation, Permission, Quota, QuotaName, ResourceKind, WILDCARD,
 };
+use thalweg_client::admin::TopicListing;
 use thalweg_config::TopicRule;
 use thalweg_operations::access::quota_in_words;
 use thalweg_operations::failure::Failure;

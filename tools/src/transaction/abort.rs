@@ -3,7 +3,7 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
-use thalweg_client::TransactionState;
+use thalweg_client::admin::TransactionState;
 use thalweg_command::console::Console;
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::failure::Failure;

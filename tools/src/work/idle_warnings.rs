@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use thalweg_client::{Admin, GroupDetails, QueueLimit, QueuePartition};
+use thalweg_client::Admin;
+use thalweg_client::admin::{GroupDetails, QueueLimit, QueuePartition};
 use thalweg_command::stderr::note;
 use thalweg_operations::values;
 

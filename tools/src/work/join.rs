@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use thalweg_client::{Admin, AdminError, GroupDetails, Worker, WorkerBuilder};
+use thalweg_client::admin::GroupDetails;
+use thalweg_client::{Admin, AdminError, Worker, WorkerBuilder};
 use thalweg_command::stderr::note;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;

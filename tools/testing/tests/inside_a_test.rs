@@ -3,7 +3,8 @@
 
 use std::net::TcpStream;
 
-use thalweg_client::{AccessChange, Acks, BrokerId, Client, ErrorCode, NewTopic, Record, StartAt};
+use thalweg_client::admin::AccessChange;
+use thalweg_client::{Acks, BrokerId, Client, ErrorCode, NewTopic, Record, StartAt};
 use thalweg_test::{TestBroker, TestCluster};
 
 #[tokio::test]

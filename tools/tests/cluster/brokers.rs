@@ -5,9 +5,8 @@ use std::process::Command;
 
 use rustix::process::Signal;
 use tempfile::TempDir;
-use thalweg_client::{
-    Admin, AdminError, BrokerId, Client, DescribedTopic, DescribedVoter, LeaderChoice,
-};
+use thalweg_client::admin::{DescribedVoter, LeaderChoice};
+use thalweg_client::{Admin, AdminError, BrokerId, Client, DescribedTopic};
 use thalweg_harness::shim::Shim;
 use thalweg_harness::{
     Broker, ClosedPort, Ran, Turn, program, run, say, thalweg, until, until_async,

@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use tempfile::TempDir;
-use thalweg_client::{Admin, LeaderChoice, NewTopic, PartitionMove};
+use thalweg_client::admin::{LeaderChoice, PartitionMove};
+use thalweg_client::{Admin, NewTopic};
 use thalweg_harness::{Broker, Ran, number, run, say, thalweg, until_async, until_blocking};
 use thalweg_shutdown::MountedImage;
 use thalweg_verdicts::table::erase;

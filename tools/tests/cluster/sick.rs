@@ -1,7 +1,8 @@
 //! A broker fails halfway: it loses its duties, sends Kafka's clients away, and names the cause.
 
 use bytes::Bytes;
-use thalweg_client::{Admin, AlterCluster, BrokerId, Client};
+use thalweg_client::admin::AlterCluster;
+use thalweg_client::{Admin, BrokerId, Client};
 use thalweg_harness::raw::Connection;
 use thalweg_harness::{Broker, DEADLINE, until};
 use thalweg_launcher::proxy::Peer;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use thalweg_client::{AlterCluster, Client};
+use thalweg_client::Client;
+use thalweg_client::admin::AlterCluster;
 use thalweg_harness::{DEADLINE, poll, say, until, until_async};
 
 use super::brokers::{Brokers, VICTIM, id};

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use thalweg_client::{Admin, Client, DescribedPartition, ErrorCode, LeaderChoice};
+use thalweg_client::admin::LeaderChoice;
+use thalweg_client::{Admin, Client, DescribedPartition, ErrorCode};
 use thalweg_harness::{number, poll};
 
 use super::brokers::{Brokers, VICTIM, id};

@@ -2,7 +2,8 @@
 //! and otherwise kept.
 
 use thalweg_broker::StoppedBroker;
-use thalweg_client::{AlterCluster, BrokerId, DeleteTopic, NewTopic, PartitionMove};
+use thalweg_client::admin::{AlterCluster, DeleteTopic, PartitionMove};
+use thalweg_client::{BrokerId, NewTopic};
 use thalweg_config::BrokerConfig;
 use thalweg_harness::{copy_folder, until};
 use thalweg_protocol::{DirectoryId, PartitionIndex, TopicPartition};

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use thalweg_client::admin::{MirrorAppend, PartitionMove};
 use thalweg_client::{
-    Acknowledgement, BrokerId, Delivery, MirrorAppend, NewQueue, NewTopic, OffsetQuery,
-    PartitionMove, Record, Verdict,
+    Acknowledgement, BrokerId, Delivery, NewQueue, NewTopic, OffsetQuery, Record, Verdict,
 };
 use thalweg_harness::{until, until_async};
 use thalweg_protocol::{Offset, ProducerId};

@@ -1,7 +1,8 @@
 //! The heap and the series of a broker whose clients choose a new id for each connection.
 
 use futures_util::future::join_all;
-use thalweg_client::{Client, ClientQuery};
+use thalweg_client::Client;
+use thalweg_client::admin::ClientQuery;
 use thalweg_config::{AccessMode, TlsMode};
 use thalweg_counting::bytes_live;
 use thalweg_harness::{get, until_async, within};

@@ -4,7 +4,8 @@
 //! growth.
 
 use futures_util::future::join_all;
-use thalweg_client::{Client, DeleteTopic, NewTopic, Producer, Record, StartAt};
+use thalweg_client::admin::DeleteTopic;
+use thalweg_client::{Client, NewTopic, Producer, Record, StartAt};
 use thalweg_config::Address;
 use thalweg_counting::bytes_live;
 use thalweg_harness::until_async;

@@ -1,6 +1,6 @@
 //! Kafka's clients meet the cluster's rules for topics.
 
-use thalweg_client::AlterCluster;
+use thalweg_client::admin::AlterCluster;
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::metadata::{MetadataRequest, MetadataTopic};
 

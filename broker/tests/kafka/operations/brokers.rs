@@ -1,6 +1,6 @@
 //! `kafka-metadata-quorum` and `kafka-cluster unregister`.
 
-use thalweg_client::DeleteTopic;
+use thalweg_client::admin::DeleteTopic;
 use thalweg_harness::until_async;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::kafka::ErrorCode;

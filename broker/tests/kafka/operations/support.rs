@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use thalweg_client::{AlterTopic, VoterChoice};
+use thalweg_client::AlterTopic;
+use thalweg_client::admin::VoterChoice;
 use thalweg_cluster::{Image, Partition};
 use thalweg_config::{Address, BrokerConfig};
 use thalweg_harness::until;

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use thalweg_client::{
-    CommitError, CommitOffset, ErrorCode, Event, GroupEvent, Offset, ResetTo, StartAt,
-};
+use thalweg_client::admin::ResetTo;
+use thalweg_client::{CommitError, CommitOffset, ErrorCode, Event, GroupEvent, Offset, StartAt};
 use thalweg_harness::{until, until_async};
 use thalweg_test::internal::one_broker::{create, numbered, publish, within};
 
@@ -160,7 +159,7 @@ async fn reset_with_active_members_is_refused() {
     admin.delete_group(GROUP).await.unwrap();
     assert!(admin.list_groups(&[]).await.unwrap().groups.is_empty());
     let described = admin.describe_groups(&[GROUP, "other"]).await.unwrap();
-    let unknown = |one: &thalweg_client::GroupDetails| {
+    let unknown = |one: &thalweg_client::admin::GroupDetails| {
         one.group.error.as_ref().is_some_and(|error| error.code == ErrorCode::UnknownGroup)
     };
     assert!(described.len() == 2 && described.iter().all(unknown), "{described:?}");

@@ -1,7 +1,8 @@
 //! Members joining and leaving, and growing topics: the ownership of partitions, and that no record
 //! is read twice or skipped.
 
-use thalweg_client::{AlterTopic, GroupEvent, GroupState};
+use thalweg_client::admin::GroupState;
+use thalweg_client::{AlterTopic, GroupEvent};
 use thalweg_harness::{until, until_async};
 use thalweg_test::internal::one_broker::{create, numbered, publish};
 

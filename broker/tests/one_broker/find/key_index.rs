@@ -1,6 +1,6 @@
 //! The indexer makes searches by key read less, never changes their results, and never harms a log.
 
-use thalweg_client::DeleteTopic;
+use thalweg_client::admin::DeleteTopic;
 use thalweg_config::BrokerConfig;
 use thalweg_harness::until_async;
 use thalweg_test::internal::one_broker::within;

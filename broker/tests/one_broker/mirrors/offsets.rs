@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use thalweg_client::{Acknowledgement, Client, CommitOffset, Committed, CopiedOffset, Verdict};
+use thalweg_client::admin::CopiedOffset;
+use thalweg_client::{Acknowledgement, Client, CommitOffset, Committed, Verdict};
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex};
 use thalweg_test::internal::one_broker::{Fixture, within};
 

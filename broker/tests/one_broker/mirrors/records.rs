@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use thalweg_client::admin::{BatchPosition, MirrorError, StoredBatches};
 use thalweg_client::{
-    Acknowledgement, AlterTopic, BatchPosition, Client, MirrorError, NewQueue, OffsetQuery, Record,
-    RecordFilter, StartAt, StoredBatches, Verdict,
+    Acknowledgement, AlterTopic, Client, NewQueue, OffsetQuery, Record, RecordFilter, StartAt,
+    Verdict,
 };
 use thalweg_config::Text;
 use thalweg_harness::until_async;

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use tempfile::TempDir;
-use thalweg_client::{AlterTopic, AttachRemote, Client, Compression, Producer};
+use thalweg_client::admin::AttachRemote;
+use thalweg_client::{AlterTopic, Client, Compression, Producer};
 use thalweg_config::{BrokerConfig, Text};
 use thalweg_harness::raw::Connection;
 use thalweg_harness::s3::{BUCKET, CREDENTIALS, S3Mock};

@@ -5,7 +5,8 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
-use thalweg_client::{Acks, ErrorCode, Isolation, Record, TransactionError, TransactionState};
+use thalweg_client::admin::TransactionState;
+use thalweg_client::{Acks, ErrorCode, Isolation, Record, TransactionError};
 use thalweg_harness::until_async;
 use thalweg_test::internal::one_broker::{create, publish, read, within};
 

@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use thalweg_client::access::{Acl, AclFilter, Operation, Pattern};
-use thalweg_client::{AccessChange, Acks, Client, NewTopic, Record, Tls};
+use thalweg_client::admin::AccessChange;
+use thalweg_client::{Acks, Client, NewTopic, Record, Tls};
 use thalweg_config::{AccessMode, TlsMode};
 use thalweg_harness::{until_async, within};
 use thalweg_test::internal::cluster::{Cluster, publish, read, read_values};

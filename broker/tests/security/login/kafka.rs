@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::json;
-use thalweg_client::{AccessChange, ClientQuery};
+use thalweg_client::admin::{AccessChange, ClientQuery};
 use thalweg_config::{AccessMode, Address, Listener, TlsMode};
 use thalweg_harness::{TokenSigner, until_async};
 use thalweg_protocol::access::{Acl, Operation, Pattern, ScramHash};

@@ -4,7 +4,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::try_join_all;
-use thalweg_client::{GroupEvent, GroupState};
+use thalweg_client::GroupEvent;
+use thalweg_client::admin::GroupState;
 use thalweg_command::runtime::spawn;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;

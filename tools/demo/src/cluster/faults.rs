@@ -6,7 +6,8 @@
 use std::time::Duration;
 
 use serde::Serialize;
-use thalweg_client::{Admin, BrokerId, DescribedTopic, DescribedVoter, PartitionIndex};
+use thalweg_client::admin::DescribedVoter;
+use thalweg_client::{Admin, BrokerId, DescribedTopic, PartitionIndex};
 use thalweg_launcher::proxy::Peer;
 use thalweg_operations::failure::Failure;
 use tokio::time::{interval, sleep, timeout};

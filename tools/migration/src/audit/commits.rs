@@ -1,6 +1,7 @@
 //! The parts that the comparisons of a group's commits share.
 
-use thalweg_client::{DescribedGroup, DescribedOffset, Offset};
+use thalweg_client::Offset;
+use thalweg_client::admin::{DescribedGroup, DescribedOffset};
 
 use crate::source::GroupOffset;
 

@@ -8,7 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use thalweg_client::{DescribedGroup, LeaderEpoch};
+use thalweg_client::LeaderEpoch;
+use thalweg_client::admin::DescribedGroup;
 use thalweg_operations::migration::{MigrationState, STATE_TOPIC, StateEntry, StateEntryChange};
 use thalweg_protocol::TopicPartition;
 use thalweg_verdicts::Finding;

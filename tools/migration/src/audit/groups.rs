@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_client::{Admin, DescribedGroup};
+use thalweg_client::Admin;
+use thalweg_client::admin::DescribedGroup;
 use thalweg_operations::migration::PROGRESS_GROUP;
 use thalweg_operations::{Failure, FailureKind};
 

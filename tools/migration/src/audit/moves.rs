@@ -8,7 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use thalweg_client::{DescribedGroup, LeaderEpoch, Offset, PartitionIndex};
+use thalweg_client::admin::DescribedGroup;
+use thalweg_client::{LeaderEpoch, Offset, PartitionIndex};
 use thalweg_operations::migration::{MigrationState, StateEntry, StateEntryChange};
 use thalweg_verdicts::Finding;
 use thalweg_verdicts::table::verify;

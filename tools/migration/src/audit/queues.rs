@@ -5,9 +5,8 @@
 //! do, because a leader also changes them without workers.
 
 use bytes::Bytes;
-use thalweg_client::{
-    Admin, DescribedGroup, LeaderEpoch, Offset, PartitionIndex, QueueEntries, TopicId,
-};
+use thalweg_client::admin::{DescribedGroup, QueueEntries};
+use thalweg_client::{Admin, LeaderEpoch, Offset, PartitionIndex, TopicId};
 use thalweg_config::{GroupSettings, QUEUE_PAUSED};
 use thalweg_operations::Failure;
 use thalweg_operations::migration::{CopiedPause, MigrationState};

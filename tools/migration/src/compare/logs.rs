@@ -12,7 +12,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use thalweg_client::{Admin, BatchPosition, LeaderEpoch, OffsetQuery, StoredBatches};
+use thalweg_client::admin::{BatchPosition, StoredBatches};
+use thalweg_client::{Admin, LeaderEpoch, OffsetQuery};
 use thalweg_operations::Failure;
 use thalweg_protocol::batch::{Batch, BatchReader};
 use thalweg_protocol::{BrokerId, Offset, TimestampMs, TopicId, TopicPartition};

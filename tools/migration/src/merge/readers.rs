@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use thalweg_client::MissingShard;
+use thalweg_client::admin::MissingShard;
 use thalweg_operations::trash::RepeatingGroup;
 use thalweg_operations::{Failure, values};
 use thalweg_protocol::native::{GroupPosition, MergeGroupRequest, MergeGroupResponse};

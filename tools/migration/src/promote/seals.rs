@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use thalweg_client::{Admin, MirrorAppend, MirrorError, TopicName};
+use thalweg_client::admin::{MirrorAppend, MirrorError};
+use thalweg_client::{Admin, TopicName};
 use thalweg_operations::migration::MirrorStatus;
 use thalweg_operations::{Failure, values};
 use thalweg_verdicts::Verdict;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_client::MirrorAppend;
+use thalweg_client::admin::MirrorAppend;
 use thalweg_operations::migration::MigrationState;
 use thalweg_protocol::{BrokerId, TimestampMs};
 use tokio::sync::{Mutex, Semaphore};

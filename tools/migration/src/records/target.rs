@@ -4,10 +4,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use thalweg_client::{
-    Admin, AdminError, BatchPosition, ErrorCode, LeaderEpoch, MirrorAppend, MirrorEnds,
-    MirrorError, Offset, Retry, StoredBatches, TopicName,
-};
+use thalweg_client::admin::{BatchPosition, MirrorAppend, MirrorEnds, MirrorError, StoredBatches};
+use thalweg_client::{Admin, AdminError, ErrorCode, LeaderEpoch, Offset, Retry, TopicName};
 use thalweg_operations::migration::{MigrationState, Skipped};
 use thalweg_operations::{Failure, failure};
 use thalweg_protocol::TopicPartition;

@@ -7,7 +7,8 @@
 //! Each rule is recorded as a `CopiedRule` before it is added. So a later copier can tell it from
 //! the target's own rules, and remove it once the source has revoked it.
 
-use thalweg_client::{AccessChange, Admin};
+use thalweg_client::Admin;
+use thalweg_client::admin::AccessChange;
 use thalweg_operations::migration::{MigrationState, StateEntryChange};
 use thalweg_operations::{Failure, values};
 use thalweg_safeguards::defects::{Defect, planted};

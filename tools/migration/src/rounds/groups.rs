@@ -17,10 +17,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
-use thalweg_client::{
-    CopiedOffset, LeaderEpoch, MirrorAppend, MirrorError, Offset, PartitionIndex, TimestampMs,
-    TopicId, TopicName,
-};
+use thalweg_client::admin::{CopiedOffset, MirrorAppend, MirrorError};
+use thalweg_client::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicName};
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::migration::{MigrationState, StateEntryChange};
 use thalweg_operations::{Failure, FailureKind, values};

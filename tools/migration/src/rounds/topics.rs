@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::{FutureExt, StreamExt, stream};
+use thalweg_client::admin::{MirrorAppend, MirrorError};
 use thalweg_client::{
-    AdminError, AlterTopic, DescribedTopic, ErrorCode, MirrorAppend, MirrorError, PartitionIndex,
-    TopicId, TopicName,
+    AdminError, AlterTopic, DescribedTopic, ErrorCode, PartitionIndex, TopicId, TopicName,
 };
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::migration::{self, Reported};

@@ -2,10 +2,13 @@
 
 use bytes::Bytes;
 use serde_json::json;
+use thalweg_client::admin::{
+    ConfigSource, DescribedConfig, DescribedGroup, DescribedOffset, DescribedTopicOffsets,
+    GroupState,
+};
 use thalweg_client::{
-    BrokerId, ConfigSource, DescribedConfig, DescribedGroup, DescribedOffset, DescribedPartition,
-    DescribedTopic, DescribedTopicOffsets, GroupEpoch, GroupState, LeaderEpoch, Offset,
-    PartitionIndex, TimestampMs, TopicId,
+    BrokerId, DescribedPartition, DescribedTopic, GroupEpoch, LeaderEpoch, Offset, PartitionIndex,
+    TimestampMs, TopicId,
 };
 
 use crate::audit::Jobs;
@@ -126,7 +129,7 @@ pub(crate) fn described_group(committed: i64, leader_epoch: LeaderEpoch) -> Desc
     DescribedGroup {
         error: None,
         group: "billing".to_owned(),
-        kind: thalweg_client::GroupKind::Consumer,
+        kind: thalweg_client::admin::GroupKind::Consumer,
         state: GroupState::Empty,
         epoch: GroupEpoch::new(0),
         assignor: String::new(),

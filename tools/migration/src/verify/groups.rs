@@ -7,9 +7,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use thalweg_client::{
-    Admin, DescribedGroup, DescribedOffset, ErrorCode, LeaderEpoch, Offset, TopicId,
-};
+use thalweg_client::admin::{DescribedGroup, DescribedOffset};
+use thalweg_client::{Admin, ErrorCode, LeaderEpoch, Offset, TopicId};
 use thalweg_operations::groups::is_queue;
 use thalweg_operations::{Failure, values};
 use thalweg_verdicts::table::verify;

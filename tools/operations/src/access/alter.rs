@@ -1,7 +1,8 @@
 //! Sends changes of users, ACLs and quotas.
 
 use thalweg_client::access::{Acl, AclFilter};
-use thalweg_client::{AccessChange, Admin, BrokerId};
+use thalweg_client::admin::AccessChange;
+use thalweg_client::{Admin, BrokerId};
 
 use crate::{Failure, Warned};
 

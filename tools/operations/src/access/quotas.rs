@@ -3,10 +3,11 @@
 use clap::ValueEnum;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use thalweg_client::Admin;
 use thalweg_client::access::{
     ADMIN, Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, TOKEN_GROUP_PREFIX, WILDCARD,
 };
-use thalweg_client::{AccessChange, Admin};
+use thalweg_client::admin::AccessChange;
 
 use super::alter::alter;
 use super::no_effect::unknown_user_warning;

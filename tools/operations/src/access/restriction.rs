@@ -1,8 +1,9 @@
 //! The steps that take a right or a login away, and the preview that people confirm before them.
 
 use futures_util::future::BoxFuture;
+use thalweg_client::Admin;
 use thalweg_client::access::{Acl, Permission, TOKEN_GROUP_PREFIX, WILDCARD};
-use thalweg_client::{AccessListing, Admin};
+use thalweg_client::admin::AccessListing;
 
 use super::acls::stored_acls;
 use super::no_effect::{is_super_user, refuse_denials_of_admin};

@@ -7,7 +7,8 @@ use futures_util::future::BoxFuture;
 use thalweg_client::access::{
     ADMIN, ANONYMOUS, Acl, AclFilter, Permission, TOKEN_GROUP_PREFIX, check_user_name,
 };
-use thalweg_client::{AccessChange, Admin, ErrorCode, TimestampMs};
+use thalweg_client::admin::AccessChange;
+use thalweg_client::{Admin, ErrorCode, TimestampMs};
 
 use super::alter::{additions, alter, removals, unconfirmed};
 use super::names::token_group;

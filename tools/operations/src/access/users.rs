@@ -6,7 +6,8 @@ use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::access::{ANONYMOUS, Acl, TOKEN_GROUP_PREFIX, WILDCARD};
-use thalweg_client::{AccessListing, Admin, TimestampMs};
+use thalweg_client::admin::AccessListing;
+use thalweg_client::{Admin, TimestampMs};
 use thalweg_units::timestamp;
 
 use super::acls::{ShownAcl, shown};

@@ -7,7 +7,8 @@ use clap::ValueEnum;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use thalweg_client::{Admin, ClientListing, ClientQuery, ClientUsage, ListedClient};
+use thalweg_client::Admin;
+use thalweg_client::admin::{ClientListing, ClientQuery, ClientUsage, ListedClient};
 use thalweg_protocol::access::HTTP_CLIENT_ID;
 
 use super::shown::ShownClient;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{ClientRefusal, ClientUsage, ListedClient};
+use thalweg_client::admin::{ClientRefusal, ClientUsage, ListedClient};
 
 use crate::rate::Rate;
 use crate::values::{self, printable};

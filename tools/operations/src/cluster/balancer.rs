@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{BalancerState, BlockedMove, Moves};
+use thalweg_client::admin::{BalancerState, BlockedMove, Moves};
 
 /// The activity of the balancer, and the things that it cannot do.
 #[derive(Clone, Debug, Serialize, JsonSchema)]

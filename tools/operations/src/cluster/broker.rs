@@ -3,7 +3,8 @@
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, BrokerSetting};
+use thalweg_client::Admin;
+use thalweg_client::admin::BrokerSetting;
 
 use super::inspection::inspect;
 use super::single_broker::find_broker;

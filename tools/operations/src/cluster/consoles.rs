@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::{BoxFuture, join_all};
-use thalweg_client::{Admin, BrokerSetting};
+use thalweg_client::Admin;
+use thalweg_client::admin::BrokerSetting;
 use thalweg_config::Address;
 
 use crate::Failure;

@@ -3,7 +3,8 @@
 
 use std::path::Path;
 
-use thalweg_client::{BrokerId, ClusterOverview, DescribedTopic};
+use thalweg_client::admin::ClusterOverview;
+use thalweg_client::{BrokerId, DescribedTopic};
 
 use crate::broker_state::BrokerState;
 use crate::values;

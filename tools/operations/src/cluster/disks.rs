@@ -7,8 +7,9 @@ use clap::ValueEnum;
 use futures_util::future::{BoxFuture, join_all};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use thalweg_client::{
-    Admin, ClusterOverview, DescribedBroker, DescribedDirectory, DiskContent, TopicSpace,
+use thalweg_client::Admin;
+use thalweg_client::admin::{
+    ClusterOverview, DescribedBroker, DescribedDirectory, DiskContent, TopicSpace,
 };
 
 use super::single_broker::find_broker;

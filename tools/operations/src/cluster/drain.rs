@@ -7,9 +7,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use thalweg_client::{
-    Admin, BrokerId, ClusterOverview, DescribedBroker, DescribedDirectory, DescribedTopic,
-};
+use thalweg_client::admin::{ClusterOverview, DescribedBroker, DescribedDirectory};
+use thalweg_client::{Admin, BrokerId, DescribedTopic};
 use thalweg_config::DISK_FULL_PERCENT;
 use thalweg_problems::Racks;
 

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use thalweg_client::{Admin, DescribedBroker, DescribedDirectory};
+use thalweg_client::Admin;
+use thalweg_client::admin::{DescribedBroker, DescribedDirectory};
 
 use crate::broker_state::full_directories;
 use crate::clock::Started;

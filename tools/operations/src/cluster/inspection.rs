@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use thalweg_client::{
-    Admin, BrokerId, ClusterOverview, DescribedBroker, Moves, ReplicatedTopic, VoterAttendance,
+use thalweg_client::admin::{
+    ClusterOverview, DescribedBroker, Moves, ReplicatedTopic, VoterAttendance,
 };
+use thalweg_client::{Admin, BrokerId};
 
 use super::progress::{CatchUp, catch_up};
 use crate::broker_state::BrokerState;

@@ -2,7 +2,8 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, BrokerId, DescribedDrain, DescribedMove, Moves};
+use thalweg_client::admin::{DescribedDrain, DescribedMove, Moves};
+use thalweg_client::{Admin, BrokerId};
 
 use super::balancer::ShownBalancer;
 use crate::failure::Failure;

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{BrokerId, OfflineReplica, PartitionIndex, ReplicatedTopic, TopicId};
+use thalweg_client::admin::{OfflineReplica, ReplicatedTopic};
+use thalweg_client::{BrokerId, PartitionIndex, TopicId};
 
 /// The lagging replicas of one broker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -100,7 +101,8 @@ fn gaps(topics: &[ReplicatedTopic]) -> Gaps {
 
 #[cfg(test)]
 mod tests {
-    use thalweg_client::{FollowerProgress, LeaderEpoch, Offset, ReplicatedPartition};
+    use thalweg_client::admin::{FollowerProgress, ReplicatedPartition};
+    use thalweg_client::{LeaderEpoch, Offset};
 
     use super::*;
 

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_client::{BrokerId, DescribedBroker};
+use thalweg_client::BrokerId;
+use thalweg_client::admin::DescribedBroker;
 use thalweg_problems::Racks;
 
 use crate::values;

@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 use futures_util::future::{BoxFuture, join_all};
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, AdminError, ClusterOverview, DescribedBroker};
+use thalweg_client::admin::{ClusterOverview, DescribedBroker};
+use thalweg_client::{Admin, AdminError};
 use thalweg_units::timestamp;
 
 use super::disks::{DiskList, DiskOrder};
@@ -155,7 +156,7 @@ impl BugReport {
 /// The other settings of a topic are among those of the cluster and the brokers.
 fn with_own_settings(topic: thalweg_client::DescribedTopic) -> TopicDescription {
     // The report has the rules among the settings, and the stops among the problems.
-    let limits = thalweg_client::TopicLimits::default();
+    let limits = thalweg_client::admin::TopicLimits::default();
     let mut description = TopicDescription::of(topic, &Tiers::default(), None, None, limits);
     description.configs.retain(|setting| setting.source == "topic");
     description

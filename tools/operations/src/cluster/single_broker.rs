@@ -1,6 +1,6 @@
 //! Finds the broker for a question that only one broker can answer.
 
-use thalweg_client::{ClusterOverview, DescribedBroker};
+use thalweg_client::admin::{ClusterOverview, DescribedBroker};
 
 use crate::{Failure, FailureKind, values};
 

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{ClusterOverview, DescribedBroker};
+use thalweg_client::admin::{ClusterOverview, DescribedBroker};
 use thalweg_problems::ProblemKind;
 
 use super::balancer::ShownBalancer;

@@ -1,6 +1,6 @@
 //! Tells how far the upgrade of a cluster has come.
 
-use thalweg_client::ClusterDescription;
+use thalweg_client::admin::ClusterDescription;
 
 /// The lowest metadata version that the tools support. The previous release may run below it.
 pub const METADATA_VERSION_MIN: u16 = 8;

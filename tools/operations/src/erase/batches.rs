@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use thalweg_client::admin::{BatchPosition, StoredBatches};
 use thalweg_client::{
-    Admin, BatchPosition, DescribedTopic, LeaderEpoch, Offset, OffsetQuery, PartitionIndex,
-    StoredBatches, TimestampMs,
+    Admin, DescribedTopic, LeaderEpoch, Offset, OffsetQuery, PartitionIndex, TimestampMs,
 };
 use thalweg_protocol::batch::{Batch, BatchError, BatchReader};
 

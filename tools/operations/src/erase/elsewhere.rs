@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use thalweg_client::{Admin, GroupDetails};
+use thalweg_client::Admin;
+use thalweg_client::admin::GroupDetails;
 use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Finding, Subject, Verdict};
 

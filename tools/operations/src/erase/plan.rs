@@ -6,9 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
+use thalweg_client::admin::{ClusterId, ErasureRange};
 use thalweg_client::{
-    Admin, Client, ClusterId, DescribedPartition, DescribedTopic, ErasureRange, ErrorCode, Offset,
-    PartitionIndex, TimestampMs, TopicId,
+    Admin, Client, DescribedPartition, DescribedTopic, ErrorCode, Offset, PartitionIndex,
+    TimestampMs, TopicId,
 };
 use thalweg_config::{TopicConfig, TopicOverrides};
 use thalweg_protocol::native::ERASED_RANGES_MAX;

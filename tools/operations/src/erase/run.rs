@@ -5,10 +5,8 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
-use thalweg_client::{
-    AdminError, Client, ErasureStatus, ErrorCode, OpenErasure, PartitionErasure, PartitionIndex,
-    TopicId,
-};
+use thalweg_client::admin::{ErasureStatus, OpenErasure, PartitionErasure};
+use thalweg_client::{AdminError, Client, ErrorCode, PartitionIndex, TopicId};
 use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Finding, Subject, Verdict};
 
@@ -198,7 +196,8 @@ fn awaited_copies(order: &OpenErasure) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use thalweg_client::{ClusterId, TimestampMs};
+    use thalweg_client::TimestampMs;
+    use thalweg_client::admin::ClusterId;
     use thalweg_harness::ClosedPort;
 
     use super::*;

@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, AdminError, ErrorCode, GroupDetails, Offset, PartitionIndex};
+use thalweg_client::admin::GroupDetails;
+use thalweg_client::{Admin, AdminError, ErrorCode, Offset, PartitionIndex};
 
 /// The most groups that one request describes, so that its response stays small.
 const DESCRIBED_MAX: usize = 100;

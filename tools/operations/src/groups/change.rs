@@ -6,9 +6,8 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{
-    Admin, CommitError, CommitOffset, DescribedMember, ErrorCode, GroupDetails, PartitionIndex,
-};
+use thalweg_client::admin::{DescribedMember, GroupDetails};
+use thalweg_client::{Admin, CommitError, CommitOffset, ErrorCode, PartitionIndex};
 use thalweg_config::GroupSettings;
 
 use super::effect::unfinished_jobs;

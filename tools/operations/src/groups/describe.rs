@@ -5,10 +5,10 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{
-    Admin, AdminError, AssignedTopic, DescribedGroup, DescribedMember, DescribedOffset,
-    DescribedTopicOffsets, ErrorCode,
+use thalweg_client::admin::{
+    DescribedGroup, DescribedMember, DescribedOffset, DescribedTopicOffsets,
 };
+use thalweg_client::{Admin, AdminError, AssignedTopic, ErrorCode};
 use tokio::time::timeout;
 
 use super::lag::Lag;

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use thalweg_client::{DescribedOffset, QueuePartition};
+use thalweg_client::admin::{DescribedOffset, QueuePartition};
 
 use crate::values::count;
 

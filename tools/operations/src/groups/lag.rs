@@ -3,7 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
-use thalweg_client::{DescribedGroup, DescribedOffset, Offset};
+use thalweg_client::Offset;
+use thalweg_client::admin::{DescribedGroup, DescribedOffset};
 
 use super::offsets::topics;
 use crate::values;
@@ -70,10 +71,8 @@ pub fn behind(ms: i64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use thalweg_client::{
-        DescribedTopicOffsets, GroupEpoch, GroupKind, GroupState, LeaderEpoch, PartitionIndex,
-        TimestampMs, TopicId,
-    };
+    use thalweg_client::admin::{DescribedTopicOffsets, GroupKind, GroupState};
+    use thalweg_client::{GroupEpoch, LeaderEpoch, PartitionIndex, TimestampMs, TopicId};
 
     use super::*;
 

@@ -4,7 +4,8 @@ use clap::ValueEnum;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, DescribedGroup, ErrorCode, GroupState, ListedGroup};
+use thalweg_client::admin::{DescribedGroup, GroupState, ListedGroup};
+use thalweg_client::{Admin, ErrorCode};
 
 use super::describe::find_causes;
 use super::lag::Lag;

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_client::{
-    Admin, AdminError, DescribedGroup, DescribedTopicOffsets, ErrorCode, Offset, PartitionIndex,
-};
+use thalweg_client::admin::{DescribedGroup, DescribedTopicOffsets};
+use thalweg_client::{Admin, AdminError, ErrorCode, Offset, PartitionIndex};
 
 use crate::failure::Failure;
 use crate::preview::Fingerprint;

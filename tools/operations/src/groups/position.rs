@@ -1,6 +1,7 @@
 //! Parses the positions to which a group can be reset.
 
-use thalweg_client::{Offset, ResetTo, StartAt, TimestampMs};
+use thalweg_client::admin::ResetTo;
+use thalweg_client::{Offset, StartAt, TimestampMs};
 use thalweg_units::timestamp;
 
 use crate::read::StartFrom;

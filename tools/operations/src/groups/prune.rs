@@ -5,7 +5,8 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, GroupDetails, GroupState, LeaderEpoch};
+use thalweg_client::admin::{GroupDetails, GroupState};
+use thalweg_client::{Admin, LeaderEpoch};
 
 use super::change::GroupDeletion;
 use super::list::DESCRIBED_MAX;

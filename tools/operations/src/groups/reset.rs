@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
+use thalweg_client::admin::{DescribedGroup, DescribedMember, GroupDetails, PlannedReset, ResetTo};
 use thalweg_client::{
-    Admin, AdminError, DescribedGroup, DescribedMember, ErrorCode, GroupDetails, Offset,
-    PartitionIndex, PlannedReset, ResetTo, StartAt, TimestampMs, TopicId,
+    Admin, AdminError, ErrorCode, Offset, PartitionIndex, StartAt, TimestampMs, TopicId,
 };
 
 use super::change::{check_idle, commit};

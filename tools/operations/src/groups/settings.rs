@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, GroupSetting};
+use thalweg_client::Admin;
+use thalweg_client::admin::GroupSetting;
 use thalweg_config::{DEAD_LETTER_TOPIC, GroupSettings};
 use tokio::time::timeout;
 

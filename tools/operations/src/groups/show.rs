@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use thalweg_client::{
-    AssignedTopic, DescribedGroup, DescribedMember, GroupKind, GroupState, GroupSubscription,
+use thalweg_client::AssignedTopic;
+use thalweg_client::admin::{
+    DescribedGroup, DescribedMember, GroupKind, GroupState, GroupSubscription,
 };
 
 use crate::values;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use thalweg_client::{BrokerClock, BrokerId};
+use thalweg_client::BrokerId;
+use thalweg_client::admin::BrokerClock;
 use thalweg_problems::{Problem, ProblemKind};
 
 use crate::sorting::sort_by_key;

@@ -1,6 +1,7 @@
 //! Names what fills a disk that is full, or soon will be.
 
-use thalweg_client::{BrokerId, ClusterOverview, DescribedBroker};
+use thalweg_client::BrokerId;
+use thalweg_client::admin::{ClusterOverview, DescribedBroker};
 use thalweg_problems::{Problem, ProblemKind};
 
 use crate::broker_state::full_directories;

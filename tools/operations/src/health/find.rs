@@ -7,7 +7,8 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use thalweg_client::{Admin, AdminError, BrokerId, ClusterOverview, ClusterProblem};
+use thalweg_client::admin::{ClusterOverview, ClusterProblem};
+use thalweg_client::{Admin, AdminError, BrokerId};
 use thalweg_problems::{Problem, ProblemKind};
 use tokio::time::timeout;
 

@@ -1,7 +1,8 @@
 //! Says that the states of brokers and partitions are old: without a majority or a controller, the
 //! metadata cannot change.
 
-use thalweg_client::{BrokerId, ClusterDescription, VoterAttendance};
+use thalweg_client::BrokerId;
+use thalweg_client::admin::{ClusterDescription, VoterAttendance};
 
 use crate::failure::NO_MAJORITY;
 

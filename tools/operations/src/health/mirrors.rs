@@ -1,7 +1,8 @@
 //! Finds the problems of mirrors: nobody copies them, they have stopped, or they are far behind.
 //! Also reports the things in their source that are not copied at all.
 
-use thalweg_client::{ClusterOverview, TimestampMs};
+use thalweg_client::TimestampMs;
+use thalweg_client::admin::ClusterOverview;
 use thalweg_problems::{Problem, ProblemKind};
 
 use crate::clock::wall_clock;

@@ -1,6 +1,6 @@
 //! Says that the cluster survives the loss of any rack, if the check has proven that.
 
-use thalweg_client::DescribedBroker;
+use thalweg_client::admin::DescribedBroker;
 use thalweg_problems::ProblemKind;
 
 use super::list::Health;

@@ -1,7 +1,8 @@
 //! Counts the voters that answer. Voters are the brokers that keep the metadata and elect the
 //! controller, which takes a majority of them.
 
-use thalweg_client::{AdminError, BrokerId, ClusterOverview, DescribedBroker, VoterAttendance};
+use thalweg_client::admin::{ClusterOverview, DescribedBroker, VoterAttendance};
+use thalweg_client::{AdminError, BrokerId};
 use thalweg_problems::{Problem, ProblemKind};
 
 /// The voters that have answered. In a cluster of one broker, the controller is the only one.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use thalweg_client::QueueLimit;
+use thalweg_client::admin::QueueLimit;
 
 use super::group::{Followed, MonitoredGroup};
 use super::queue_findings::words;

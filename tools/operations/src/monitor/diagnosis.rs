@@ -50,7 +50,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{DescribedGroup, GroupState, LostLocks};
+use thalweg_client::admin::{DescribedGroup, GroupState, LostLocks};
 
 use super::advice::{advice, remarks};
 use super::group::{Followed, MonitoredGroup, MonitoredMember};

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{DescribedBroker, DescribedPartition, DescribedTopic, Moves};
+use thalweg_client::admin::{DescribedBroker, Moves};
+use thalweg_client::{DescribedPartition, DescribedTopic};
 
 use super::diagnosis::Diagnosed;
 use super::history::SampleHistory;

@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{
-    AssignedTopic, BrokerId, DescribedGroup, DescribedMember, DescribedOffset,
-    DescribedTopicOffsets, GroupKind, GroupProgress, GroupState, LeaderEpoch, LostLocks, Offset,
-    PartitionProgress, QueueLimit, QueuePartition,
+use thalweg_client::admin::{
+    DescribedGroup, DescribedMember, DescribedOffset, DescribedTopicOffsets, GroupKind,
+    GroupProgress, GroupState, LostLocks, PartitionProgress, QueueLimit, QueuePartition,
 };
+use thalweg_client::{AssignedTopic, BrokerId, LeaderEpoch, Offset};
 use thalweg_progress::{GroupPosition, LONG_UNUSED};
 
 use super::history::SampleHistory;

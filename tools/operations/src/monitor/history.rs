@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use thalweg_client::{DescribedGroup, DescribedTopic, PartitionIndex, TopicId};
+use thalweg_client::admin::DescribedGroup;
+use thalweg_client::{DescribedTopic, PartitionIndex, TopicId};
 
 use super::sample::Sample;
 use crate::rate::Rate;

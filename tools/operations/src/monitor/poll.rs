@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use futures_util::TryFutureExt;
 use futures_util::future::BoxFuture;
-use thalweg_client::{
-    Admin, AdminError, BrokerId, ClientListing, ClientQuery, ClusterDescription, ClusterId,
-    DescribedGroup, ErrorCode, ListedGroup,
+use thalweg_client::admin::{
+    ClientListing, ClientQuery, ClusterDescription, ClusterId, DescribedGroup, ListedGroup,
 };
+use thalweg_client::{Admin, AdminError, BrokerId, ErrorCode};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
@@ -249,7 +249,7 @@ pub async fn twice(admin: &Admin, interval: Duration) -> Result<([Sample; 2], He
 
 #[cfg(test)]
 mod tests {
-    use thalweg_client::{GroupKind, GroupState};
+    use thalweg_client::admin::{GroupKind, GroupState};
 
     use super::*;
 

@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{
-    Admin, BrokerId, DescribedBroker, DescribedGroup, GroupDetails, GroupProgress, LostLocks,
-    Offset, PartitionIndex, QueuePartition, TopicId,
+use thalweg_client::admin::{
+    DescribedBroker, DescribedGroup, GroupDetails, GroupProgress, LostLocks, QueuePartition,
 };
+use thalweg_client::{Admin, BrokerId, Offset, PartitionIndex, TopicId};
 
 use super::queue_findings::QueueFindings;
 use crate::broker_state::full_directories;

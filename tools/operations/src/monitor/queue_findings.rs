@@ -9,7 +9,7 @@ use std::iter::Sum;
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
-use thalweg_client::{QueueLimit, QueuePartition};
+use thalweg_client::admin::{QueueLimit, QueuePartition};
 
 use super::status::Status;
 use crate::values::{count, grouped};

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use thalweg_client::{
-    BrokerId, ClientListing, ClusterDescription, DescribedGroup, DescribedTopic, Moves,
-};
+use thalweg_client::admin::{ClientListing, ClusterDescription, DescribedGroup, Moves};
+use thalweg_client::{BrokerId, DescribedTopic};
 
 use super::queue::Queues;
 use super::unknown::Unknown;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use thalweg_client::{LostLocks, QueueLimit};
+use thalweg_client::admin::{LostLocks, QueueLimit};
 
 use super::group::{Followed, MonitoredGroup};
 use super::queue::QueueRecords;

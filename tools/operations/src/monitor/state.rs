@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_client::{DescribedBroker, DescribedGroup};
+use thalweg_client::admin::{DescribedBroker, DescribedGroup};
 
 use super::diagnosis::Diagnosed;
 use super::figures::Figures;

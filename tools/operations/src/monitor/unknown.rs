@@ -4,7 +4,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use thalweg_client::{DescribedGroup, ErrorCode, MissingShard};
+use thalweg_client::ErrorCode;
+use thalweg_client::admin::{DescribedGroup, MissingShard};
 
 use crate::sorting::sort_by_key;
 

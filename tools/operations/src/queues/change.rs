@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, DescribedGroup, NewQueue};
+use thalweg_client::admin::DescribedGroup;
+use thalweg_client::{Admin, NewQueue};
 use thalweg_config::{
     DEAD_LETTER_COPY, DEAD_LETTER_ENABLE, DEAD_LETTER_TOPIC, EARLIEST_UNLESS_READ, GroupSettings,
     QUEUE_AUTO_CREATED, QUEUE_OFFSET_RESET,

@@ -1,6 +1,7 @@
 //! The question before a new queue takes the place of a consumer group with its name.
 
-use thalweg_client::{Admin, DescribedGroup, ErrorCode};
+use thalweg_client::admin::DescribedGroup;
+use thalweg_client::{Admin, ErrorCode};
 
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;

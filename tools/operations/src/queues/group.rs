@@ -1,6 +1,7 @@
 //! The operations on groups, restricted to queues.
 
-use thalweg_client::{Admin, ErrorCode, GroupDetails, GroupState};
+use thalweg_client::admin::{GroupDetails, GroupState};
+use thalweg_client::{Admin, ErrorCode};
 
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;

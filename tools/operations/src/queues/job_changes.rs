@@ -6,7 +6,8 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Admin, Client, JobChange, JobOutcome, Offset};
+use thalweg_client::admin::{JobChange, JobOutcome};
+use thalweg_client::{Admin, Client, Offset};
 
 use super::letters::find_letter_topic;
 use super::listing::{JobFilter, JobStateName, LISTED_MAX, list_jobs};

@@ -12,9 +12,10 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use thalweg_client::admin::{JobChange, JobOutcome, LetterRef};
 use thalweg_client::{
-    Admin, Client, ConsumeError, ConsumedRecord, JobChange, JobOutcome, LetterRef, Offset,
-    PartitionIndex, PartitionRange, StartAt, TimestampMs,
+    Admin, Client, ConsumeError, ConsumedRecord, Offset, PartitionIndex, PartitionRange, StartAt,
+    TimestampMs,
 };
 
 use super::group::{identity, require};

@@ -11,7 +11,8 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use thalweg_client::{Client, JobQuery, JobState, TimestampMs, UnfinishedJob};
+use thalweg_client::admin::{JobQuery, JobState, UnfinishedJob};
+use thalweg_client::{Client, TimestampMs};
 use tokio::time::Instant;
 
 use super::keys::{JobKey, read_keys};

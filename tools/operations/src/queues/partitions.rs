@@ -5,7 +5,8 @@ use std::fmt;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
-use thalweg_client::{Admin, ErrorCode, JobList, JobQuery, PartitionIndex, QueueLimit};
+use thalweg_client::admin::{JobList, JobQuery, QueueLimit};
+use thalweg_client::{Admin, ErrorCode, PartitionIndex};
 use tokio::time::{Instant, timeout_at};
 
 use super::group::require;

@@ -7,7 +7,8 @@ use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, JobQuery};
+use thalweg_client::Admin;
+use thalweg_client::admin::JobQuery;
 use thalweg_config::QUEUE_PAUSED;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, AttachRemote, ErrorCode, RemoteAttachment};
+use thalweg_client::admin::{AttachRemote, RemoteAttachment};
+use thalweg_client::{Admin, ErrorCode};
 use thalweg_protocol::native::SCHEMAS_TOPIC;
 use thalweg_verdicts::table::attach as codes;
 use thalweg_verdicts::{Finding, Subject, Verdict};

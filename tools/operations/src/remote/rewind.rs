@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, ErrorCode, GroupDetails, Offset, PartitionIndex, RemoteAttachment};
+use thalweg_client::admin::{GroupDetails, RemoteAttachment};
+use thalweg_client::{Admin, ErrorCode, Offset, PartitionIndex};
 use thalweg_protocol::LeaderEpoch;
 use thalweg_verdicts::table::attach as codes;
 use thalweg_verdicts::{Code, Finding, Ruling, Subject, Verdict};

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, DescribedTopic, PartitionTiers, RemoteStatus, TimestampMs};
+use thalweg_client::admin::{PartitionTiers, RemoteStatus};
+use thalweg_client::{Admin, DescribedTopic, TimestampMs};
 
 use super::tiers::{hidden_note, is_on, is_tiered};
 use crate::clock::wall_clock;

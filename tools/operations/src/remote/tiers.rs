@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use futures_util::future::BoxFuture;
-use thalweg_client::{Admin, DescribedTopic, Offset, PartitionIndex, PartitionTiers};
+use thalweg_client::admin::PartitionTiers;
+use thalweg_client::{Admin, DescribedTopic, Offset, PartitionIndex};
 use thalweg_config::REMOTE_STORAGE_ENABLE;
 
 use crate::values;

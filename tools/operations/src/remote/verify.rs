@@ -5,7 +5,8 @@ use std::ops::Range;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, DescribedTopic, Offset, PartitionTiers};
+use thalweg_client::admin::PartitionTiers;
+use thalweg_client::{Admin, DescribedTopic, Offset};
 
 use super::catalogs::catalogs;
 use super::tiers::{hidden_note, is_tiered, offsets_of};

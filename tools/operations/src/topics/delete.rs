@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use futures_util::future::BoxFuture;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use thalweg_client::admin::DeleteTopic;
 use thalweg_client::{
-    Admin, DeleteTopic, DescribedPartition, DescribedTopic, ErrorCode, Offset, OffsetQuery,
-    StartAt, TimestampMs, TopicId,
+    Admin, DescribedPartition, DescribedTopic, ErrorCode, Offset, OffsetQuery, StartAt,
+    TimestampMs, TopicId,
 };
 use thalweg_config::TRASH_MS;
 use thalweg_units::timestamp;

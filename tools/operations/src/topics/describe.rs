@@ -2,7 +2,8 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{ConfigSource, DescribedPartition, DescribedTopic, TopicLimits};
+use thalweg_client::admin::{ConfigSource, TopicLimits};
+use thalweg_client::{DescribedPartition, DescribedTopic};
 
 use super::list::TopicNames;
 use super::validation::Validation;

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_client::{ConfigSource, DescribedTopic};
+use thalweg_client::DescribedTopic;
+use thalweg_client::admin::ConfigSource;
 use thalweg_config::{
     SchemaValidation, TopicConfig, TopicOverrides, ValidationAction, asks_for_protection,
     restrictions,

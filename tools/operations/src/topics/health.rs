@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use thalweg_client::{
-    Admin, BrokerId, ClusterProblem, DescribedPartition, DescribedTopic, PartitionIndex,
-};
+use thalweg_client::admin::ClusterProblem;
+use thalweg_client::{Admin, BrokerId, DescribedPartition, DescribedTopic, PartitionIndex};
 use thalweg_problems::ProblemKind;
 
 use crate::values;
@@ -118,7 +117,8 @@ pub fn placement(topic: &DescribedTopic) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use thalweg_client::{LeaderEpoch, Offset, ReplicaMove};
+    use thalweg_client::admin::ReplicaMove;
+    use thalweg_client::{LeaderEpoch, Offset};
 
     use super::*;
 

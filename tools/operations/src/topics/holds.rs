@@ -1,6 +1,7 @@
 //! Finds the queue that keeps old records of a topic from the default retention.
 
-use thalweg_client::{Admin, AdminError, DescribedGroup};
+use thalweg_client::admin::DescribedGroup;
+use thalweg_client::{Admin, AdminError};
 use thalweg_config::DEAD_LETTER_TOPIC;
 use tokio::time::timeout;
 

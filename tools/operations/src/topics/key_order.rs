@@ -7,7 +7,8 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use thalweg_client::{Admin, AdminError, DescribedGroup, ErrorCode};
+use thalweg_client::admin::DescribedGroup;
+use thalweg_client::{Admin, AdminError, ErrorCode};
 use tokio::time::timeout;
 
 use super::effect::Losses;

@@ -12,9 +12,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use thalweg_client::admin::{ConfigSource, TopicLimits};
 use thalweg_client::{
-    Admin, ConfigSource, DescribedPartition, DescribedTopic, ErrorCode, Offset, OffsetQuery,
-    PartitionIndex, TimestampMs, TopicLimits,
+    Admin, DescribedPartition, DescribedTopic, ErrorCode, Offset, OffsetQuery, PartitionIndex,
+    TimestampMs,
 };
 use thalweg_config::{
     Defaults, REMOTE_STORAGE_ENABLE, Restriction, TopicConfig, TopicOverrides, restrictions,

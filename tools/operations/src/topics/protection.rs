@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_client::{Admin, AdminError, ConfigSource, DescribedTopic, ErrorCode};
+use thalweg_client::admin::ConfigSource;
+use thalweg_client::{Admin, AdminError, DescribedTopic, ErrorCode};
 use thalweg_config::{
     Defaults, TopicOverrides, asks_for_protection, is_protected, missing_for_protection,
 };

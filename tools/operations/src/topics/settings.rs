@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer};
-use thalweg_client::{Admin, BrokerSetting, DescribedTopic};
+use thalweg_client::admin::BrokerSetting;
+use thalweg_client::{Admin, DescribedTopic};
 use thalweg_config::{LikelySeconds, TopicOverrides};
 
 use crate::failure::Failure;

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{Admin, ConfigSource, DescribedTopic, InvalidRecords};
+use thalweg_client::admin::{ConfigSource, InvalidRecords};
+use thalweg_client::{Admin, DescribedTopic};
 use thalweg_config::{SchemaValidation, SubjectStrategy, ValidationAction};
 
 use crate::clock::wall_clock;

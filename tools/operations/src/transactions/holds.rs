@@ -4,7 +4,8 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use thalweg_client::{Admin, DescribedGroup, PartitionIndex, StableEnd, TopicId};
+use thalweg_client::admin::{DescribedGroup, StableEnd};
+use thalweg_client::{Admin, PartitionIndex, TopicId};
 use tokio::time::timeout;
 
 use super::shown::ShownTransaction;

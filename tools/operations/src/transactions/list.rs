@@ -2,7 +2,8 @@
 
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use thalweg_client::{Admin, AdminError, DescribedTransaction};
+use thalweg_client::admin::DescribedTransaction;
+use thalweg_client::{Admin, AdminError};
 
 use super::shown::ShownTransaction;
 use crate::clock::wall_clock;

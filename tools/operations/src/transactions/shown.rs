@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{DescribedTransaction, TimestampMs};
+use thalweg_client::TimestampMs;
+use thalweg_client::admin::DescribedTransaction;
 
 use crate::preview::{Fingerprint, Preview};
 use crate::sorting::sort_by;

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use thalweg_client::GroupDetails;
+use thalweg_client::admin::GroupDetails;
 use thalweg_config::BrokerConfig;
 use thalweg_groups::{GroupObservation, GroupReaders, GroupWatch, ObservedPartition};
 use thalweg_metrics::{GroupShown, Metrics};

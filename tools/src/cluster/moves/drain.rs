@@ -4,7 +4,8 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
-use thalweg_client::{Admin, BalancerState, BrokerId, Moves};
+use thalweg_client::admin::{BalancerState, Moves};
+use thalweg_client::{Admin, BrokerId};
 use thalweg_command::console::Console;
 use thalweg_operations::cluster::{check_drain, describe_blocked_move, drain_warnings, drained};
 use thalweg_operations::failure::Failure;
@@ -142,7 +143,8 @@ pub(super) fn remaining(
 
 #[cfg(test)]
 mod tests {
-    use thalweg_client::{DescribedDrain, DescribedMove, PartitionIndex};
+    use thalweg_client::PartitionIndex;
+    use thalweg_client::admin::{DescribedDrain, DescribedMove};
 
     use super::*;
 

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use thalweg_client::{Admin, BrokerId, DescribedBroker, PartitionIndex};
+use thalweg_client::admin::DescribedBroker;
+use thalweg_client::{Admin, BrokerId, PartitionIndex};
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use thalweg_client::{BalancerState, DescribedMove, Moves};
+use thalweg_client::admin::{BalancerState, DescribedMove, Moves};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::cluster::{

@@ -10,10 +10,8 @@ use std::path::PathBuf;
 use clap::{ArgGroup, Args, ValueHint};
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
-use thalweg_client::{
-    Admin, BrokerId, DescribedMove, DescribedPartition, DescribedTopic, MovedPartition,
-    PartitionMove,
-};
+use thalweg_client::admin::{DescribedMove, MovedPartition, PartitionMove};
+use thalweg_client::{Admin, BrokerId, DescribedPartition, DescribedTopic};
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::cluster::{FuturePlacement, rack_warnings, racks_of};

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use thalweg_client::{Admin, BalancerState, DescribedMove, Moves};
+use thalweg_client::Admin;
+use thalweg_client::admin::{BalancerState, DescribedMove, Moves};
 use thalweg_command::console::Console;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;

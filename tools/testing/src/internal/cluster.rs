@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 use thalweg_broker::{Retirement, StartError};
-use thalweg_client::{
-    BrokerId, Client, DescribedPartition, DescribedVoter, NewTopic, Producer, Record, StartAt,
-};
+use thalweg_client::admin::DescribedVoter;
+use thalweg_client::{BrokerId, Client, DescribedPartition, NewTopic, Producer, Record, StartAt};
 use thalweg_cluster::{Image, Voters};
 use thalweg_config::{Address, BrokerConfig, Listener, Voter};
 pub use thalweg_harness::within;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use fastrand::Rng;
-use thalweg_client::{Admin, Client, LeaderChoice};
+use thalweg_client::admin::LeaderChoice;
+use thalweg_client::{Admin, Client};
 use thalweg_harness::{DEADLINE, say, until, until_async};
 use thalweg_launcher::proxy::{Direction, Peer};
 use thalweg_test::history::{Journal, TopicPartition};

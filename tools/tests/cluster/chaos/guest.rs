@@ -1,9 +1,8 @@
 //! A fourth broker that joins for the time of one fault, so that replicas have a place to move to.
 
 use tempfile::TempDir;
-use thalweg_client::{
-    Admin, AlterCluster, BrokerId, DescribedBroker, DescribedDrain, PartitionMove,
-};
+use thalweg_client::admin::{AlterCluster, DescribedBroker, DescribedDrain, PartitionMove};
+use thalweg_client::{Admin, BrokerId};
 use thalweg_harness::{Broker, thalweg, until_async};
 use thalweg_launcher::process::ANY_PORT;
 use thalweg_launcher::proxy::{Backend, ProxyNetwork};

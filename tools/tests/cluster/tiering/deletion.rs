@@ -2,7 +2,8 @@
 
 use std::process::Command;
 
-use thalweg_client::{DeleteTopic, NewTopic, Offset};
+use thalweg_client::admin::DeleteTopic;
+use thalweg_client::{NewTopic, Offset};
 use thalweg_harness::s3::MockStoreFault;
 use thalweg_harness::{Broker, golden, run, until, until_async};
 

@@ -1,6 +1,6 @@
 //! Elections and moves keep the whole history readable, and never wait for the store.
 
-use thalweg_client::PartitionMove;
+use thalweg_client::admin::PartitionMove;
 use thalweg_harness::s3::MockStoreFault;
 use thalweg_harness::{Metrics, until};
 

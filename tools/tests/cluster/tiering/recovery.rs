@@ -1,6 +1,6 @@
 //! After a loss of metadata, the store returns what the remaining broker has never seen.
 
-use thalweg_client::AttachRemote;
+use thalweg_client::admin::AttachRemote;
 use thalweg_harness::{run, thalweg, until_async};
 
 use super::bucket::Bucket;

@@ -3,7 +3,8 @@
 use std::fmt::Write;
 use std::ops::Range;
 
-use thalweg_client::{Admin, AlterTopic, Client, NewTopic, Offset, PartitionTiers};
+use thalweg_client::admin::PartitionTiers;
+use thalweg_client::{Admin, AlterTopic, Client, NewTopic, Offset};
 use thalweg_harness::{Ran, run, thalweg, until_async};
 
 pub const NAME: &str = "history";

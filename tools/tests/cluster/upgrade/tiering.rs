@@ -3,7 +3,8 @@
 use std::fmt::Write;
 use std::path::Path;
 
-use thalweg_client::{AttachRemote, Client, NewTopic, Offset, Record};
+use thalweg_client::admin::AttachRemote;
+use thalweg_client::{Client, NewTopic, Offset, Record};
 use thalweg_harness::{Broker, program, run, thalweg};
 use thalweg_launcher::process;
 

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::http::StatusCode;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use thalweg_client::GroupState;
+use thalweg_client::admin::GroupState;
 use thalweg_operations::groups::{self, GroupDescription, GroupDone, GroupOrder, GroupSummary};
 use thalweg_operations::monitor::Status;
 

@@ -4,7 +4,8 @@ use axum::Json;
 use axum::http::StatusCode;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use thalweg_client::{Offset, PartitionIndex, ResetTo, StartAt};
+use thalweg_client::admin::ResetTo;
+use thalweg_client::{Offset, PartitionIndex, StartAt};
 use thalweg_operations::groups::{
     self, GroupDone, OffsetDeletion, Offsets, ResetPlan, ResetTarget, TopicScope,
 };

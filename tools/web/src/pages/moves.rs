@@ -3,7 +3,7 @@
 use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
-use thalweg_client::{DescribedMove, Moves};
+use thalweg_client::admin::{DescribedMove, Moves};
 use thalweg_operations::{cluster, values};
 
 use super::command_line::CommandLine;

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use thalweg_client::access::{Acl, Operation, Pattern, ResourceKind};
-use thalweg_client::{DescribedGroup, LeaderEpoch, Offset, TopicId};
+use thalweg_client::admin::DescribedGroup;
+use thalweg_client::{LeaderEpoch, Offset, TopicId};
 use thalweg_operations::Failure;
 use thalweg_operations::migration::{FindingKind, MigrationState};
 use thalweg_verdicts::Verdict;

@@ -3,7 +3,8 @@
 use std::cell::RefCell;
 use std::mem::discriminant;
 
-use thalweg_client::{Record, RestoreTopic};
+use thalweg_client::Record;
+use thalweg_client::admin::RestoreTopic;
 use thalweg_protocol::native::MergeStep;
 use thalweg_test::internal::one_broker::within;
 use tokio::sync::Notify;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use serde_json::json;
-use thalweg_client::{AccessChange, Client, Tls};
+use thalweg_client::admin::AccessChange;
+use thalweg_client::{Client, Tls};
 use thalweg_config::{AccessMode, Text, TlsMode};
 use thalweg_harness::{TokenSigner, until_async};
 use thalweg_protocol::access::{

@@ -1,4 +1,4 @@
-use thalweg_client::QueueLimit;
+use thalweg_client::admin::QueueLimit;
 
 use super::*;
 use crate::monitor::group::PartitionProblems;

@@ -6,9 +6,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use thalweg_client::{
-    Admin, Client, ConsumedRecord, JobOutcome, Offset, OffsetQuery, PartitionRange, TopicId,
-};
+use thalweg_client::admin::JobOutcome;
+use thalweg_client::{Admin, Client, ConsumedRecord, Offset, OffsetQuery, PartitionRange, TopicId};
 use thalweg_verdicts::shortened_list;
 use thalweg_verdicts::table::redrive as codes;
 

@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use thalweg_client::{JobOutcome, Offset};
+use thalweg_client::Offset;
+use thalweg_client::admin::JobOutcome;
 use thalweg_verdicts::table::redrive;
 
 use super::plan::{self, LetterSummary, SkipReason};

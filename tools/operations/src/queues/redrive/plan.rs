@@ -8,7 +8,8 @@
 use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 
-use thalweg_client::{ConsumedRecord, JobChange, LetterRef, Offset, TimestampMs, TopicId};
+use thalweg_client::admin::{JobChange, LetterRef};
+use thalweg_client::{ConsumedRecord, Offset, TimestampMs, TopicId};
 use thalweg_protocol::native::job_checksum;
 
 use crate::queues::letters::{Letter, RESCUED_HEADER, place_of};

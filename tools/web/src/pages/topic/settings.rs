@@ -5,8 +5,9 @@ use std::time::Duration;
 use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
+use thalweg_client::DescribedTopic;
 use thalweg_client::access::Operation;
-use thalweg_client::{ConfigSource, DescribedTopic, TopicLimits};
+use thalweg_client::admin::{ConfigSource, TopicLimits};
 use thalweg_operations::sorting::sort_by_key;
 use thalweg_operations::topics::{
     self, DeletionOptions, Losses, TopicChange, TopicDeletionPreview,

@@ -4,7 +4,8 @@ mod random;
 
 use std::collections::BTreeSet;
 
-use thalweg_client::{JobOutcome, Offset, PartitionIndex};
+use thalweg_client::admin::JobOutcome;
+use thalweg_client::{Offset, PartitionIndex};
 
 use super::*;
 use crate::queues::partitions::JobPartitions;

@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
 use fastrand::Rng;
-use thalweg_client::{JobOutcome, Offset, PartitionIndex};
+use thalweg_client::admin::JobOutcome;
+use thalweg_client::{Offset, PartitionIndex};
 use thalweg_harness::{histories, totals};
 
 use super::{LETTER_TOPIC, empty_ledger, source, whole_verdict};
