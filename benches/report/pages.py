@@ -66,7 +66,7 @@ def headline_text(headline: Headline, section: str) -> str:
 
 
 def derived_files(page: str) -> dict[Path, str]:
-    """The page itself, the chart, the overview that shows it, the README, and the page on sizing."""
+    """The page itself, the chart and its overview, the README, and the page on sizing."""
     sections = parts(page)
     ratios = read_ratios(sections)
     picture = f"\n\n![{alternative_text(ratios)}]({CHART.name})\n\n"

@@ -215,7 +215,7 @@ async fn records_of_an_ended_runtime_abort_everything() {
     send(&mut transaction, &["a"]).await;
     within(transaction.flush()).await.unwrap();
     tokio::task::block_in_place(|| drop(runtime));
-    send(&mut transaction, &["b"]).await;
+    assert_aborted(within(transaction.send(Record::to("output").value("b"))).await);
     assert_aborted(within(transaction.commit()).await);
     // Some connections of the first client have ended with the runtime.
     assert_eq!(settled(&broker.client()).await, [""; 0]);
