@@ -6,7 +6,7 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -107,29 +107,25 @@ impl ProducerPool {
         &self,
         client: &Client,
         purpose: Purpose,
-    ) -> Result<Option<ProducerShare>, Failure> {
-        let usable = lock(&self.shared).get(&purpose).filter(|it| it.is_usable()).cloned();
-        let shared = match usable {
+    ) -> Result<Option<ProducerShare<'_>>, Failure> {
+        let existing = lock(&self.shared).get(&purpose).cloned();
+        let shared = match existing {
             Some(shared) => shared,
             None => self.share(purpose, purpose.build(client).await?),
         };
         let is_open = shared.overdue.load(Ordering::Relaxed) == 0;
-        Ok(is_open.then(|| ProducerShare { shared, is_settled: false }))
+        Ok(is_open.then(|| ProducerShare { pool: self, purpose, shared, is_settled: false }))
     }
 
     /// Returns the producer of another request, if that request was faster.
     fn share(&self, purpose: Purpose, producer: Producer) -> Arc<SharedProducer> {
         let mut all = lock(&self.shared);
-        all.retain(|_, shared| shared.is_usable());
         if all.len() >= SHARED_MAX
             && let Some(other) = all.keys().copied().find(|other| *other != purpose)
         {
             all.remove(&other);
         }
-        let new = || {
-            let overdue = AtomicUsize::new(0);
-            Arc::new(SharedProducer { producer, overdue, is_retired: AtomicBool::new(false) })
-        };
+        let new = || Arc::new(SharedProducer { producer, overdue: AtomicUsize::new(0) });
         Arc::clone(all.entry(purpose).or_insert_with(new))
     }
 }
@@ -139,24 +135,19 @@ struct SharedProducer {
     producer: Producer,
     /// The number of requests that have waited for more than [`JOINED_WAIT_MAX`].
     overdue: AtomicUsize,
-    is_retired: AtomicBool,
 }
 
-impl SharedProducer {
-    fn is_usable(&self) -> bool {
-        !self.is_retired.load(Ordering::Relaxed)
-    }
-}
-
-/// The part of one request in a shared producer. Unless it is settled, no later request gets that
-/// producer, which may still hold a record of this request.
+/// The part of one request in a shared producer. Unless it is settled, the producer may still hold
+/// a record of this request. It then leaves the pool, and is dropped with its last request.
 #[derive(Debug)]
-pub(super) struct ProducerShare {
+pub(super) struct ProducerShare<'a> {
+    pool: &'a ProducerPool,
+    purpose: Purpose,
     shared: Arc<SharedProducer>,
     is_settled: bool,
 }
 
-impl ProducerShare {
+impl ProducerShare<'_> {
     pub(super) fn producer(&self) -> &Producer {
         &self.shared.producer
     }
@@ -179,14 +170,55 @@ impl ProducerShare {
     }
 }
 
-impl Drop for ProducerShare {
+impl Drop for ProducerShare<'_> {
     fn drop(&mut self) {
-        if !self.is_settled {
-            self.shared.is_retired.store(true, Ordering::Relaxed);
+        if self.is_settled {
+            return;
+        }
+        let mut all = lock(&self.pool.shared);
+        if all.get(&self.purpose).is_some_and(|shared| Arc::ptr_eq(shared, &self.shared)) {
+            all.remove(&self.purpose);
         }
     }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PURPOSE: Purpose = Purpose {
+        topic: TopicId::NONE,
+        partitions: 1,
+        batch_bytes: BATCH_BYTES,
+        is_replicated: false,
+    };
+
+    /// A producer that lived on would store the record after those of later requests.
+    #[tokio::test]
+    async fn producer_of_a_cancelled_request_is_dropped() {
+        // No record is sent, so no broker has to answer.
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let client = Client::builder().bootstrap(address.as_str()).build().unwrap();
+        let pool = ProducerPool::default();
+        let join = async || pool.join(&client, PURPOSE).await.unwrap().unwrap();
+
+        let cancelled = join().await;
+        let cancelled_later = join().await;
+        let producer = Arc::downgrade(&cancelled.shared);
+        drop(cancelled);
+        let next = join().await;
+        let replacement = Arc::downgrade(&next.shared);
+        assert!(!replacement.ptr_eq(&producer));
+        next.settle();
+
+        drop(cancelled_later);
+        assert_eq!([producer.strong_count(), replacement.strong_count()], [0, 1]);
+        drop(join().await);
+        assert_eq!(replacement.strong_count(), 0, "no further request is needed");
+    }
 }
