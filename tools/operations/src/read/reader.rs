@@ -84,7 +84,8 @@ impl RangeReader {
     }
 
     /// Like [`Self::open`], for a request with an end whose caller takes at most `count` records.
-    /// It prefetches no more than these, and leaves no request waiting at a broker.
+    /// It prefetches at most `count` offsets of each partition, and leaves no request waiting at a
+    /// broker.
     pub fn open_page<'a>(
         topics: &'a TopicLookup,
         request: &'a ReadRequest,
