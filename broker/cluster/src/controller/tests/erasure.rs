@@ -25,7 +25,7 @@ impl ControllerCluster {
         NewErasure { partition, leader_epoch, ranges, log_start, now: TimestampMs::new(7) }
     }
 
-    pub(super) fn order(&mut self, order: NewErasure) -> Result<u64, ErrorCode> {
+    pub(super) fn order_erasure(&mut self, order: NewErasure) -> Result<u64, ErrorCode> {
         match self.submit(&ControllerRequest::OrderErasure { order, validate_only: false }) {
             Ok(ControllerResponse::ErasureOrdered { number }) => Ok(number),
             Ok(other) => panic!("{other:?}"),
@@ -34,7 +34,7 @@ impl ControllerCluster {
     }
 
     fn erase(&mut self, count: i64) -> Result<u64, ErrorCode> {
-        self.order(self.new_erasure(topic_partition(0), count))
+        self.order_erasure(self.new_erasure(topic_partition(0), count))
     }
 
     /// Confirms in the current partition epoch. Broker 0 stands for the store.
@@ -108,7 +108,7 @@ fn deposed_leader_orders_nothing() {
     let mut cluster = ControllerCluster::with_partition(&[]);
     let late = cluster.new_erasure(topic_partition(0), 1);
     cluster.fence(2);
-    assert_eq!(cluster.order(late), Err(ErrorCode::FencedLeaderEpoch));
+    assert_eq!(cluster.order_erasure(late), Err(ErrorCode::FencedLeaderEpoch));
 }
 
 #[test]

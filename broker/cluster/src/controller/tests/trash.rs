@@ -509,9 +509,9 @@ fn merge_and_erasure_exclude_each_other_unless_defective() {
         let partition = TopicPartition::new(newer, PartitionIndex::new(0));
         cluster.merge(topics, MergeChange::Begin).unwrap();
         let hold = cluster.hold(topics);
-        cluster.order(cluster.new_erasure(partition, 1)).unwrap_err();
+        cluster.order_erasure(cluster.new_erasure(partition, 1)).unwrap_err();
         cluster.merge(topics, MergeChange::Release { hold }).unwrap();
-        cluster.order(cluster.new_erasure(partition, 1)).unwrap();
+        cluster.order_erasure(cluster.new_erasure(partition, 1)).unwrap();
         for step in [MergeChange::Begin, MergeChange::Hold] {
             assert!(cluster.merge(topics, step).is_err(), "the merge {guarantee}");
         }
