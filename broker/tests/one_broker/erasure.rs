@@ -3,13 +3,20 @@
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_client::{
     Admin, CommitOffset, Compression, ErasureRange, ErrorCode, LeftoverKind, Offset, Record,
     StrayId, TopicId,
 };
+use thalweg_cluster::{
+    ErasureOrdered, FileMetadataLog, FileMetadataLogOptions, MetadataLog, Proposal,
+};
 use thalweg_harness::until_async;
+use thalweg_protocol::erasure::ErasedRange;
+use thalweg_protocol::{LeaderEpoch, PartitionIndex, TimestampMs, TopicPartition};
+use thalweg_storage::fs::OsFileSystem;
 use thalweg_test::internal::one_broker::{Fixture, create, read, values, within};
 
 const TOPIC: &str = "people";
@@ -45,6 +52,10 @@ fn positions(offsets: std::ops::Range<i64>) -> ErasureRange {
 /// Returns when the order has ended.
 async fn erase(admin: &Admin, id: TopicId, ranges: &[ErasureRange]) {
     let number = within(admin.erase_records(TOPIC, id, 0, ranges)).await.unwrap();
+    await_end(admin, id, number).await;
+}
+
+async fn await_end(admin: &Admin, id: TopicId, number: u64) {
     within(async {
         while admin.erasure_status(&[id]).await.unwrap().partitions[0].ended < number {
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -155,4 +166,51 @@ async fn kept_files_are_leftovers_until_they_are_removed() {
     assert_eq!(removed.iter().filter(|(_, stray)| stray.removed).count(), 2);
     assert_eq!(admin.erasure_status(&[id]).await.unwrap().leftovers, []);
     assert_eq!(stored(&fixture), (0..COUNT).collect::<Vec<_>>());
+}
+
+/// Adds an order of the year 1970 to the metadata of a stopped broker.
+fn order_long_ago(fixture: &Fixture, id: TopicId, offset: Offset) {
+    let folder = fixture.data().join("metadata");
+    let options = FileMetadataLogOptions { folder, snapshot_log_bytes: 1 << 20 };
+    let mut log = FileMetadataLog::open(Arc::new(OsFileSystem), options).unwrap();
+    let range = ErasedRange {
+        start: offset,
+        end: offset.plus(1),
+        leader_epoch: LeaderEpoch::FIRST,
+        includes_earlier_epochs: false,
+    };
+    let time = TimestampMs::new(1);
+    let order = ErasureOrdered {
+        partition: TopicPartition::new(id, PartitionIndex::new(0)),
+        number: 1,
+        ordered: time,
+        ranges: vec![range],
+        names_records: true,
+    };
+    let planned_on = log.image().changed();
+    log.propose(Proposal { planned_on, time, records: &[order.into()] }).unwrap();
+}
+
+#[tokio::test]
+async fn damage_delays_an_order_until_it_is_deleted() {
+    let (mut fixture, _, id) = filled().await;
+    assert!(fixture.stop());
+    let (first, _) = segments(&fixture, id).pop_first().unwrap();
+    let mut bytes = std::fs::read(&first).unwrap();
+    bytes[600] ^= 1;
+    std::fs::write(first, bytes).unwrap();
+    order_long_ago(&fixture, id, Offset::new(1));
+    fixture.restart_with(|_| {});
+    let admin = fixture.client().admin();
+    until_async("the order is a problem", async || {
+        let problems = admin.overview().await.unwrap().problems(None).await.unwrap().problems;
+        let found = problems.iter().find(|problem| problem.code == "erasure-waits");
+        let has_cause = found.is_some_and(|it| it.message.contains("0 to 9 are damaged"));
+        if has_cause { Ok(()) } else { Err(format!("{problems:?}")) }
+    })
+    .await;
+
+    admin.delete_records(TOPIC, 0, Offset::new(10)).await.unwrap();
+    await_end(&admin, id, 1).await;
+    assert_eq!(stored(&fixture), (10..COUNT).collect::<Vec<_>>());
 }
