@@ -1,8 +1,9 @@
 //! Fetching as clients do it: from any offset, in every version, beside other requests on one
 //! connection.
 
-use thalweg_client::Record;
+use thalweg_client::{ErasureRange, Record};
 use thalweg_harness::until_async;
+use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::fetch::FetchRequest;
 use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
@@ -80,6 +81,32 @@ async fn segments_that_compaction_emptied_are_skipped() {
     .await;
     let fetched = KafkaClient::connect(&fixture).await.fetch(11, "events", 0).await;
     assert_eq!(fetched_values(&fetched), values[14..]);
+}
+
+/// kafka-go and rskafka fail at batches without records. Others need them at the end of a log.
+#[tokio::test]
+async fn early_versions_get_no_batch_without_records() {
+    let (fixture, mut client) = start_with_events().await;
+    for values in [&["a", "b"][..], &["c"], &["d"], &["e", "f"], &["g"]] {
+        client.produce(7, "events", batch(values)).await;
+    }
+    let admin = fixture.client().admin();
+    let topic = admin.describe_topic("events").await.unwrap().id;
+    let range = |start, end| ErasureRange::new(Offset::new(start)..Offset::new(end), None);
+    admin.erase_records("events", topic, 0, &[range(1, 4), range(5, 7)]).await.unwrap();
+    until_async("the order has ended", async || {
+        admin.erasures(&[topic]).await.unwrap()[0].order.is_none()
+    })
+    .await;
+    let mut record_counts = async |version, offset| {
+        let records = client.fetch(version, "events", offset).await.records.unwrap();
+        let batches = BatchReader::new(records);
+        batches.map(|batch| batch.unwrap().header.record_count).collect::<Vec<_>>()
+    };
+    assert_eq!(record_counts(11, 0).await, [1, 0, 0, 1, 0]);
+    assert_eq!(record_counts(10, 0).await, [1, 1]);
+    assert_eq!(record_counts(10, 1).await, [1]);
+    assert_eq!(record_counts(10, 5).await, [0; 0]);
 }
 
 /// librdkafka pauses after null, and other clients fail.

@@ -3,6 +3,7 @@
 
 pub(crate) mod changes;
 pub(crate) mod decompressor;
+pub(crate) mod empty_batches;
 pub(crate) mod erasure_state;
 pub(crate) mod gathering;
 pub(crate) mod mirror;

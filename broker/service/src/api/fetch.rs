@@ -29,8 +29,10 @@ pub struct Request {
     pub isolation: Isolation,
     /// The consumer's rack.
     pub rack: Option<String>,
-    /// Whether the client accepts a gap in place of batches that compaction has emptied.
+    /// Whether the client accepts a gap in place of batches that have lost all their records.
     pub accepts_gaps: bool,
+    /// Whether the client can read such batches. A client that cannot must accept gaps.
+    pub accepts_empty_batches: bool,
     pub wait_max: Duration,
     pub bytes_min: usize,
     pub bytes_max: usize,

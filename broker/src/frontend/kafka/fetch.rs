@@ -16,6 +16,7 @@
 //! - A fetch before another request on the same connection: It ends as soon as the response to the
 //!   later request is ready. Kafka answers in the order of the requests, so that this response
 //!   would wait for up to `fetch.max.wait.ms`.
+//! - Batches without records: Versions up to 10 get a gap instead.
 //! - Overload: An empty fetch response, and a throttle time of 100 ms. Java consumers stop on the
 //!   errors that describe an overload.
 
@@ -43,6 +44,11 @@ use crate::frontend::{IncomingRequest, LogSlices, Reply};
 /// How long clients wait after an overload before they send another request.
 const THROTTLE_MS: i32 = 100;
 
+/// Clients with earlier versions get no batch without records. kafka-go panics at two of them in a
+/// row, and goes back to offset 1 after a response that has nothing else. rskafka fetches such a
+/// response again and again. Later clients need the last one to reach the end of a log.
+const FIRST_WITH_EMPTY_BATCHES: i16 = 11;
+
 /// From this version on, requests name topics by id.
 const FIRST_WITH_IDS: i16 = 13;
 
@@ -69,7 +75,7 @@ fn translate_begun(
     begun: SessionRequest,
     context: &RequestContext<'_, FetchRequest>,
 ) -> (Request, impl FnOnce(Result<Response, Failure>) -> Reply<FetchResponse> + use<>) {
-    let mut request = request_without_items(&mut message);
+    let mut request = request_without_items(&mut message, context.version);
     let turns =
         begun.is_incremental().then(|| continue_session(&mut message, &mut request, context));
     let mut turns = turns.into_iter().flatten();
@@ -120,13 +126,14 @@ fn translate_begun(
     (request, respond)
 }
 
-fn request_without_items(message: &mut FetchRequest) -> Request {
+fn request_without_items(message: &mut FetchRequest, version: i16) -> Request {
     Request {
         // Each version has only one of the two fields. The other one is -1.
         from: read_from(message.replica_id.min(message.replica_state.replica_id)),
         isolation: isolation(message.isolation_level),
         rack: Some(std::mem::take(&mut message.rack_id)).filter(|rack| !rack.is_empty()),
         accepts_gaps: true,
+        accepts_empty_batches: version >= FIRST_WITH_EMPTY_BATCHES,
         at_least_one: true,
         wait_max: Duration::from_millis(u64::try_from(message.max_wait_ms).unwrap_or_default()),
         bytes_min: size(message.min_bytes),

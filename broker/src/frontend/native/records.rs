@@ -107,6 +107,7 @@ impl Translate for native::FetchRequest {
             isolation: self.isolation,
             rack: self.rack,
             accepts_gaps: false,
+            accepts_empty_batches: true,
             at_least_one: true,
             wait_max: Duration::from_millis(u64::from(self.wait_ms_max)),
             bytes_min: size(self.bytes_min),

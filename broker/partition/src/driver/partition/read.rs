@@ -14,7 +14,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_metrics::TopicMetrics;
-use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
 use thalweg_protocol::{
     AbortedTransaction, BrokerId, Isolation, LeaderEpoch, Offset, ProducerId, Sequence,
     TimestampMs, TopicPartition,
@@ -29,15 +28,13 @@ use thalweg_storage::{
 use tokio::time::Instant;
 
 use super::Partition;
+use crate::driver::empty_batches::{are_empty, without_empty};
 use crate::driver::queries::{
     ActiveProducer, OffsetQuery, ReadFrom, ReadRequest, SearchSlice, TimestampOffset,
     end_of_records,
 };
 use crate::driver::watch::wait_until;
 use crate::error::PartitionError;
-
-/// The bytes that are copied at a time to look at the headers of emptied batches.
-const HEADERS_PIECE_BYTES: usize = 8 * 1024;
 
 /// A restart changes the leaders of thousands of partitions, so one line stands for all of them.
 const LATE_READS_LOG_INTERVAL: Duration = Duration::from_mins(1);
@@ -72,11 +69,19 @@ pub struct Fetched {
 #[derive(Debug)]
 struct FetchedRecords {
     read: Read<LogSlice>,
+    /// The batches to send, if some of `read` are left out.
+    filtered: Option<LogSlice>,
     /// The read that the store has yet to serve. Until then, `read` is empty.
     remote: Option<Box<RemoteRead>>,
     /// Whether a follower has served a consumer.
     is_from_follower: bool,
     traffic: Arc<TopicMetrics>,
+}
+
+impl FetchedRecords {
+    fn batches(&self) -> &LogSlice {
+        self.filtered.as_ref().unwrap_or_else(|| self.read.bytes())
+    }
 }
 
 impl Fetched {
@@ -107,7 +112,7 @@ impl Fetched {
 
     /// The size of the records.
     pub fn bytes(&self) -> usize {
-        self.records.as_ref().map_or(0, |records| records.read.bytes().len())
+        self.records.as_ref().map_or(0, |records| records.batches().len())
     }
 
     /// Whether the result, which was read at `offset`, ends before the readable end: at a limit of
@@ -117,32 +122,32 @@ impl Fetched {
         next < self.readable_end && self.remote().is_none()
     }
 
-    /// The offset at which to read on, if compaction has removed all records of these batches.
+    /// The offset at which to read on, if compaction or an erasure has removed all records of these
+    /// batches.
     pub fn next_if_emptied(&self) -> Option<Offset> {
-        let read = &self.records.as_ref()?.read;
-        if read.bytes().is_empty() || read.begins_with_records() {
-            return None;
-        }
-        let mut position = 0;
-        while position < read.bytes().len() {
-            let piece = read.bytes().copy(position..position + HEADERS_PIECE_BYTES).ok()?;
-            let mut passed = 0;
-            // The next piece begins with the first header that this piece does not hold whole.
-            while passed == 0 || passed + HEADER_BYTES <= piece.len() {
-                let header = BatchHeader::decode(&piece[passed..]).ok();
-                passed += header.filter(|it| it.record_count == 0)?.total_bytes().max(HEADER_BYTES);
+        let FetchedRecords { read, filtered, .. } = self.records.as_deref()?;
+        let is_emptied = match filtered {
+            Some(batches) => batches.is_empty(),
+            None => {
+                !read.bytes().is_empty() && !read.begins_with_records() && are_empty(read.bytes())
             }
-            position += passed;
+        };
+        is_emptied.then(|| read.next())
+    }
+
+    /// Leaves out the batches that have no record for a reader at `offset`.
+    pub fn drop_empty_batches(&mut self, offset: Offset) {
+        if let Some(records) = &mut self.records {
+            records.filtered = without_empty(records.read.bytes(), offset);
         }
-        Some(read.next())
     }
 
     /// The records as whole batches, unchanged from the log. Counts them as sent.
     pub fn into_records(self) -> LogSlice {
+        let bytes = self.bytes() as u64;
         if let Some(FetchedRecords { read, is_from_follower, traffic, .. }) =
             self.records.as_deref()
         {
-            let bytes = read.bytes().len() as u64;
             traffic.fetched_bytes.increment(bytes);
             if *is_from_follower {
                 traffic.follower_fetched_bytes.increment(bytes);
@@ -159,7 +164,8 @@ impl Fetched {
         if records.read.was_cold() {
             records.traffic.cold_fetched_bytes.increment(records.read.bytes().len() as u64);
         }
-        records.read.into_bytes()
+        let FetchedRecords { filtered, read, .. } = *records;
+        filtered.unwrap_or_else(|| read.into_bytes())
     }
 }
 
@@ -291,7 +297,8 @@ impl Partition {
         }
         let records = read.map(|read| {
             let traffic = Arc::clone(self.naming.load().traffic.figures());
-            Box::new(FetchedRecords { read, remote, is_from_follower: false, traffic })
+            let filtered = None;
+            Box::new(FetchedRecords { read, filtered, remote, is_from_follower: false, traffic })
         });
         Ok(Fetched {
             high_watermark,

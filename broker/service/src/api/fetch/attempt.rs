@@ -191,21 +191,25 @@ impl FetchAttempt {
             // leader remembers an idle result.
             let leads = partition.leads_in(LeaderEpoch::FIRST);
             let read = |wanted: &ReadRequest| -> Result<Option<Fetched>, PartitionError> {
-                let mut fetched = reading(partition, wanted)?;
-                if let Some(fetched) = fetched.as_mut().filter(|it| it.remote().is_some()) {
+                let Some(mut fetched) = reading(partition, wanted)? else { return Ok(None) };
+                let is_remote = fetched.remote().is_some();
+                if is_remote {
                     let cache = self.cache.as_ref();
-                    let waker = slot.waker();
-                    remote_reads::fill(cache, partition, fetched, CacheUser::Consumer, &waker)?;
-                    if fetched.remote().is_some() {
-                        remote.set(remote.get().max(Remote::Loading));
-                    } else if fetched.bytes() > 0 {
-                        remote.set(Remote::Served);
-                    }
+                    let user = CacheUser::Consumer;
+                    remote_reads::fill(cache, partition, &mut fetched, user, &slot.waker())?;
                 }
-                Ok(fetched)
+                if !request.accepts_empty_batches {
+                    fetched.drop_empty_batches(wanted.offset);
+                }
+                if fetched.remote().is_some() {
+                    remote.set(remote.get().max(Remote::Loading));
+                } else if is_remote && fetched.bytes() > 0 {
+                    remote.set(Remote::Served);
+                }
+                Ok(Some(fetched))
             };
             let fetched = match read(&wanted)? {
-                Some(first) if request.accepts_gaps => skip_emptied(wanted, read, first),
+                Some(first) if request.accepts_gaps => skip_emptied(wanted, read, first)?,
                 first => first,
             };
             Ok(fetched.map(|mut fetched| {
@@ -374,16 +378,22 @@ fn skip_emptied(
     wanted: ReadRequest,
     reading: impl Fn(&ReadRequest) -> Result<Option<Fetched>, PartitionError>,
     mut fetched: Fetched,
-) -> Option<Fetched> {
-    for _ in 0..EMPTIED_READS_MAX {
-        let next = fetched.next_if_emptied().filter(|next| *next < fetched.readable_end());
-        let Some(offset) = next else { break };
-        let wanted = ReadRequest { offset, last_epoch: LeaderEpoch::UNCHECKED, ..wanted };
-        // The client gets the error when it fetches from that offset.
-        let Ok(further) = reading(&wanted) else { break };
-        fetched = further?;
+) -> Result<Option<Fetched>, PartitionError> {
+    let mut reads = 0;
+    while let Some(offset) = fetched.next_if_emptied().filter(|it| *it < fetched.readable_end()) {
+        // Only with the empty batches can the client fetch from that offset itself.
+        let can_go_on = fetched.bytes() > 0;
+        if can_go_on && reads >= EMPTIED_READS_MAX {
+            break;
+        }
+        reads += 1;
+        match reading(&ReadRequest { offset, last_epoch: LeaderEpoch::UNCHECKED, ..wanted }) {
+            Ok(Some(further)) => fetched = further,
+            Err(_) if can_go_on => break,
+            other => return other,
+        }
     }
-    Some(fetched)
+    Ok(Some(fetched))
 }
 
 #[cfg(test)]

@@ -23,6 +23,7 @@ fn request(positions: impl IntoIterator<Item = (i32, i64)>) -> Request {
         isolation: Isolation::ReadUncommitted,
         rack: None,
         accepts_gaps: true,
+        accepts_empty_batches: true,
         wait_max: Duration::from_secs(1),
         bytes_min: 1,
         bytes_max: 2_000,
