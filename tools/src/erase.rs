@@ -41,6 +41,7 @@ const NOTE_INTERVAL: Duration = Duration::from_secs(30);
 #[derive(Debug, Args)]
 #[command(
     group = ArgGroup::new("condition").required(true).multiple(true),
+    override_usage = "thalweg erase [OPTIONS] <TOPIC|--pattern <REGEX>> <CONDITION|POSITION>...",
     after_help = "A record must meet all conditions, as in `thalweg find`. Records of open and aborted transactions count, too.\n\
     The exit code is 0 only if the erasure is complete: every broker and the store have confirmed it. The same command checks again.\n\
     Backups, standbys and dead-letter topics keep their copies; the report says what to do there."

@@ -27,6 +27,13 @@ codes! {
         "; find the keys with `thalweg find {topic} --format %k`, and name them with --key or \
          --keys-file alone";
 
+    /// The compaction that removes the values of the keys does not wait for that time. So consumers
+    /// may miss replaced values of other keys.
+    MINIMUM_LAG = "minimum-lag", Lost, RefuseUnlessAccepted,
+        "topic {topic} would be compacted at once, despite its min.compaction.lag.ms",
+        "; let its consumers catch up first",
+        accepted: "topic {topic} is compacted at once, despite its min.compaction.lag.ms";
+
     UNSEARCHED = "unsearched", Unknown, Report,
         "some records were not searched: {cause}",
         "; repeat the command when they can be read";
@@ -47,7 +54,7 @@ codes! {
         "; they do not go on by themselves, so repeat the command";
 
     /// The tombstones were not written, or a replica may still have older values. An open
-    /// transaction and `min.compaction.lag.ms` hold compaction back.
+    /// transaction and the backlog of a queue hold compaction back.
     NOT_COMPACTED = "not-compacted", Unknown, Report,
         "the compaction of {subjects} is not complete: {cause}", "; repeat the command later";
 
@@ -84,8 +91,8 @@ codes! {
 
     /// No readable record matches. The bytes of deleted and replaced records leave at their usual
     /// time.
-    PROTECTED = "protected", Harmless, Warn,
-        "topic {topic} is protected, so only its readable records were checked", "";
+    UNTOUCHED = "untouched", Harmless, Warn,
+        "topic {topic} has {setting}, so only its readable records were checked", "";
 
     BYTES_ONLY = "bytes-only", Harmless, Warn,
         "records of topic {topic} seem to have a schema, and only their bytes were compared", "";

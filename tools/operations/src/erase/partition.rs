@@ -199,7 +199,7 @@ async fn compact(
         *cleaned_end = status.cleaned_end;
         if *requested > FRUITLESS_RUNS_MAX {
             let cause = status.failure.unwrap_or_else(|| {
-                "an open transaction or min.compaction.lag.ms holds it back".to_owned()
+                "an open transaction or the backlog of a queue holds it back".to_owned()
             });
             return Err(StageError::Refused(format!("broker {broker}: {cause}")));
         }

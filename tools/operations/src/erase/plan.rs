@@ -139,12 +139,13 @@ impl ErasurePlan {
                 },
             tombstone_time: (is_compacted && has_hits)
                 .then(|| Duration::from_millis(config.delete_retention_ms.unsigned_abs())),
+            has_minimum_lag: is_compacted && config.min_compaction_lag_ms > 0,
             is_tiered: config.remote_storage_enable,
             has_no_schemas: request.has_no_schemas,
             search: found.summary,
             refusal: refusal(admin, described, &partitions).await,
         };
-        if facts.refusal.is_some() && facts.records == 0 {
+        if facts.is_untouched() {
             partitions.clear();
         }
         self.verdict.extend(facts.verdict());
@@ -229,7 +230,7 @@ impl PlannedTopic {
                 format!(", from {} to {}", timestamp::print(oldest), timestamp::print(newest))
             }
             None if self.is_compacted => {
-                ". It is compacted, so consumers will see a deletion of each key".to_owned()
+                ". It will be compacted, and consumers will see a deletion of each key".to_owned()
             }
             None => String::new(),
         };

@@ -14,6 +14,7 @@ use crate::values::{self, count, printable};
 
 /// The search in one topic, and its leader's answer to a trial of the order.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct TopicFacts {
     pub(super) name: String,
     /// The number of records to erase.
@@ -24,6 +25,8 @@ pub(super) struct TopicFacts {
     pub(super) needs_keys: bool,
     /// The least time for which tombstones keep the keys, if they do.
     pub(super) tombstone_time: Option<Duration>,
+    /// Whether the topic is compacted, and promises its consumers each value for some time.
+    pub(super) has_minimum_lag: bool,
     pub(super) is_tiered: bool,
     pub(super) has_no_schemas: bool,
     pub(super) search: Option<FindSummary>,
@@ -31,19 +34,30 @@ pub(super) struct TopicFacts {
 }
 
 impl TopicFacts {
+    /// Whether the topic gets neither an order nor a compaction, because no record matches and it
+    /// forbids them.
+    pub(super) const fn is_untouched(&self) -> bool {
+        let has_hits = self.tombstone_time.is_some();
+        (self.refusal.is_some() && self.records == 0) || (self.has_minimum_lag && !has_hits)
+    }
+
     pub(super) fn verdict(&self) -> Verdict {
         let mut verdict = Verdict::default();
         let finding = |code| about_topic(code, &self.name);
         if self.needs_keys {
             verdict.add(finding(erase::COMPACTED_TOPIC));
         }
+        let untouched = |setting| finding(erase::UNTOUCHED).with("setting", setting);
         if let Some((error, cause)) = &self.refusal {
-            let code = match (self.records, error) {
-                (1.., _) => erase::REFUSED,
-                (0, ErrorCode::TopicProtected) => erase::PROTECTED,
-                (0, _) => erase::NOT_ORDERED,
-            };
-            verdict.add(finding(code).with("cause", cause));
+            verdict.add(match (self.records, error) {
+                (1.., _) => finding(erase::REFUSED).with("cause", cause),
+                (0, ErrorCode::TopicProtected) => untouched("deletion.protection"),
+                (0, _) => finding(erase::NOT_ORDERED).with("cause", cause),
+            });
+        } else if self.is_untouched() {
+            verdict.add(untouched("min.compaction.lag.ms"));
+        } else if self.has_minimum_lag {
+            verdict.add(finding(erase::MINIMUM_LAG));
         }
         if self.records.saturating_mul(10) > self.offsets {
             let finding =
@@ -178,12 +192,21 @@ mod tests {
     fn refusal_stops_only_an_erasure_of_records() {
         for (records, error, code) in [
             (1, ErrorCode::TopicProtected, erase::REFUSED),
-            (0, ErrorCode::TopicProtected, erase::PROTECTED),
+            (0, ErrorCode::TopicProtected, erase::UNTOUCHED),
             (0, ErrorCode::NotAuthorized, erase::NOT_ORDERED),
         ] {
             let facts = TopicFacts { refusal: Some((error, String::new())), ..topic(records) };
             assert_eq!(facts.verdict().codes(), [code]);
         }
+    }
+
+    #[test]
+    fn minimum_lag_is_broken_only_for_hits_and_with_consent() {
+        let without_hits = TopicFacts { has_minimum_lag: true, ..topic(0) };
+        assert!(without_hits.is_untouched());
+        assert_eq!(without_hits.verdict().codes(), [erase::UNTOUCHED]);
+        let with_hits = TopicFacts { tombstone_time: Some(Duration::ZERO), ..without_hits };
+        assert_eq!(with_hits.verdict().codes(), [erase::MINIMUM_LAG, erase::TOMBSTONES]);
     }
 
     #[test]

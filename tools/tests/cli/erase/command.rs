@@ -79,6 +79,7 @@ fn mistakes_erase_nothing() {
     site.create("orders", "");
     site.create("vault", "-c deletion.protection=true");
     site.create("profiles", "-c cleanup.policy=compact");
+    site.create("lagged", "-c cleanup.policy=compact -c min.compaction.lag.ms=1h");
     std::fs::write(site.path("empty"), "\n").unwrap();
     for (arguments, code, text) in [
         ("orders", 2, "required"),
@@ -94,7 +95,8 @@ fn mistakes_erase_nothing() {
     }
     for (arguments, code) in [
         ("orders --contains street", erase::LARGE_SHARE),
-        ("--pattern .* --key anna", erase::REFUSED),
+        ("--pattern orders|vault --key anna", erase::REFUSED),
+        ("lagged --key anna", erase::MINIMUM_LAG),
         ("profiles --contains Seestrasse", erase::COMPACTED_TOPIC),
         ("profiles 0/3", erase::COMPACTED_TOPIC),
     ] {
@@ -124,11 +126,12 @@ fn compacted_topic_keeps_only_a_tombstone() {
 #[ignore = "slow: waits for several runs of compaction"]
 fn compaction_that_is_held_back_is_incomplete() {
     let site = ErasureSite::start();
-    site.create("profiles", "-c cleanup.policy=compact -c min.compaction.lag.ms=1h");
+    site.create("profiles", "-c cleanup.policy=compact");
+    site.run("queue create workers --topic profiles").good();
     let ran = site.run("erase profiles --key anna --yes --output json");
     let ran = ran.failed(1, &["is not complete"]);
     assert_eq!(ran.refusal_codes(), [erase::NOT_COMPACTED.name]);
-    assert!(ran.stdout.contains("min.compaction.lag.ms") && !site.traces("data").is_empty());
+    assert!(ran.stdout.contains("backlog of a queue") && !site.traces("data").is_empty());
 }
 
 #[test]
@@ -161,7 +164,7 @@ fn report_names_dead_letters_and_the_trash() {
 fn record_that_cannot_be_decoded_prevents_complete() {
     let site = ErasureSite::start();
     site.create("orders", "");
-    site.run_with("produce orders", "\0\0\0\0\x07framed\n").good();
+    site.run_with("produce orders --format bytes", "\0\0\0\0\x07framed\n").good();
     let erase = format!("erase orders --contains {SECRET} --yes --output json");
     assert_codes(&site.run(&erase).failed(1, &["not complete"]).json(), &[erase::UNDECODED]);
     assert_eq!(site.missing("orders"), [3, 4]);
@@ -173,6 +176,7 @@ fn record_that_cannot_be_decoded_prevents_complete() {
 #[test]
 fn no_mark_stays_in_a_broker_its_store_or_its_backup() {
     let folder = tempfile::tempdir().unwrap();
+    std::fs::create_dir(folder.path().join("store")).unwrap();
     let store = format!("tiering.url=file://{}", folder.path().join("store").display());
     let settings = [&QUICK[..], &[store.as_str()]].concat();
     let mut site = ErasureSite {
