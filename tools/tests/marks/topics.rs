@@ -140,7 +140,7 @@ fn to_send<'a>(topic: &'a str, partition: i32, record: &'a WrittenRecord) -> Rec
 fn parse(topic: &str, line: &Value) -> (Position, WrittenRecord) {
     let number = |field: &str| line[field].as_i64().unwrap();
     let text = |field: &str| line[field].as_str().unwrap().to_owned();
-    assert_eq!(line["headers"][0]["value"], line["key"], "{line}");
+    assert_eq!(line["headers"][0][1], line["key"], "{line}");
     let record =
         WrittenRecord { key: text("key"), value: text("value"), timestamp: number("timestamp") };
     ((topic.to_owned(), number("partition"), number("offset")), record)

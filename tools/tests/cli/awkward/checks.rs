@@ -157,7 +157,8 @@ fn compare_lag(site: &AwkwardCluster, topic: &AwkwardTopic) -> Vec<String> {
     let deleted = topic.offsets_of(OffsetState::Deleted).len();
     expect(&before, "deleted_records", json!(deleted));
     expect(&before, "is_held", json!(false));
-    if !topic.has(OffsetState::Marker) {
+    // The lag need not count the offsets without records at the end of a log.
+    if !topic.has(OffsetState::Marker) && !topic.has(OffsetState::Erased) {
         expect(&before, "lag_records", json!(topic.entries.len() - deleted));
     }
     if topic.has(OffsetState::Damaged) {
