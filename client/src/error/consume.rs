@@ -137,8 +137,9 @@ pub enum ConsumeError {
 }
 
 impl ConsumeError {
-    /// Whether the cause may pass by itself. A consumer then goes on at its next call, and a failed
-    /// `build` may be repeated.
+    /// Whether the cause may pass by itself, so that a failed `build` may be repeated. After
+    /// [`Self::Unreachable`], a consumer goes on at its next call. After the refusal of its
+    /// instance name, it has ended.
     pub const fn is_temporary(&self) -> bool {
         matches!(
             self,

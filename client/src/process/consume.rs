@@ -21,7 +21,7 @@ use super::failure::letter_producer;
 use super::runner::{HandlerRunner, RunnerOptions};
 use super::stop::StopSignal;
 use crate::consumer::{ConsumedRecord, Consumer, ConsumerProgress, Event, GroupEvent};
-use crate::error::ConfigError;
+use crate::error::{ConfigError, ConsumeError};
 
 /// Records of a drained partition start only during the drain timeout divided by this, so that
 /// they have time to end.
@@ -67,8 +67,8 @@ impl Process<'_, Consumer> {
         self
     }
 
-    /// Runs until the stop, the end of the records, or an error that is not temporary. Then it
-    /// waits for the handlers, commits, and closes the consumer.
+    /// Runs until the stop, the end of the records, or an error. Then it waits for the handlers,
+    /// commits, and closes the consumer. An outage of the brokers does not end the run.
     pub async fn run<F>(self, handler: impl FnMut(ConsumedRecord) -> F) -> Result<(), ProcessError>
     where
         F: Future<Output = Result<(), HandlerError>>,
@@ -198,7 +198,7 @@ where
                 Poll::Ready(None) => return InputState::Ended,
                 Poll::Ready(Some(Ok(Event::Record(record)))) => self.take(record, context),
                 Poll::Ready(Some(Ok(Event::Group(event)))) => self.handle_event(&event),
-                Poll::Ready(Some(Err(error))) if error.is_temporary() => {
+                Poll::Ready(Some(Err(error @ ConsumeError::Unreachable { .. }))) => {
                     tracing::warn!(%error, "cannot read; retrying");
                 }
                 Poll::Ready(Some(Err(error))) => {

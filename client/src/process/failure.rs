@@ -15,6 +15,9 @@ use crate::record::Record;
 /// The bytes of an error's text that a dead letter keeps.
 const MESSAGE_BYTES_MAX: usize = 1_024;
 
+/// The most that a producer admits, so that only its topic limits the size of a dead letter.
+const LETTER_BYTES_MAX: usize = 64 * 1024 * 1024;
+
 /// The reaction to a handler that has returned an error or has panicked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -130,7 +133,8 @@ pub(super) fn letter_producer(client: Client) -> SendLetter {
         let client = client.clone();
         let producer = Arc::clone(&producer);
         Box::pin(async move {
-            let producer = producer.get_or_try_init(|| client.producer().build()).await?;
+            let start = || client.producer().record_bytes_max(LETTER_BYTES_MAX).build();
+            let producer = producer.get_or_try_init(start).await?;
             producer.send(Record::copy_of(&letter).to(&topic)).await?.await?;
             Ok(())
         })

@@ -310,7 +310,7 @@ where
                 self.end_reading();
             }
             Some(Ok(Event::Group(_))) => {}
-            Some(Err(error)) if error.is_temporary() => {
+            Some(Err(error @ ConsumeError::Unreachable { .. })) => {
                 tracing::warn!(%error, "cannot read; retrying");
             }
             Some(Err(error)) => {

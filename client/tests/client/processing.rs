@@ -193,3 +193,29 @@ async fn revocation_waits_for_the_running_handlers() {
     within(async { tokio::join!(run, steps) }).await.0.unwrap();
     assert_eq!(committed(&cluster), [1, 1]);
 }
+
+#[tokio::test]
+async fn run_fails_when_its_instance_name_is_taken() {
+    let (cluster, client) = cluster(1, 1, 0).await;
+    let builder = subscribed(&client).instance("one").session_timeout(Duration::from_millis(500));
+    let consumer = builder.build().await.unwrap();
+    cluster.state().groups.instances_in_use = true;
+    let error = within(consumer.process().run(async |_| Ok(()))).await.unwrap_err();
+    let ProcessError::Consume(cause) = &error else { panic!("{error}") };
+    assert_eq!(cause.code(), Some(thalweg_client::ErrorCode::InstanceInUse));
+}
+
+#[tokio::test]
+async fn record_above_a_mebibyte_becomes_a_dead_letter() {
+    let (cluster, client) = cluster(1, 1, 0).await;
+    cluster.create("failed", 1);
+    let value = vec![0_u8; 1_100_000];
+    let producer = client.producer().record_bytes_max(2 * value.len()).build().await.unwrap();
+    let receipt = producer.send(Record::to("events").value(&value)).await.unwrap();
+    within(receipt).await.unwrap();
+    let consumer = to_the_end(&client).await;
+    let metrics = consumer.metrics();
+    let process = consumer.process().on_failure(OnFailure::send_to("failed"));
+    within(process.run(async |_| Err("invalid".into()))).await.unwrap();
+    assert_eq!((metrics.stats().dead_letters, committed(&cluster)), (1, vec![1]));
+}
