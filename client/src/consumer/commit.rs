@@ -124,6 +124,16 @@ pub enum CommitError {
         /// The offset of the record.
         offset: Offset,
     },
+    /// A transaction would have covered a record whose [`Work`](crate::Work) is not finished.
+    #[error(
+        "the work on offset {offset} of {partition} is not finished: finish it before the commit"
+    )]
+    Unfinished {
+        /// The partition.
+        partition: GroupPartition,
+        /// The offset of the record.
+        offset: Offset,
+    },
     /// An offset lies below the committed one. Nothing was committed.
     #[error(
         "offset {offset} would move the group back from {committed} in {partition}: seek there first"
@@ -207,6 +217,7 @@ impl CommitError {
             Self::NoGroup
             | Self::Config(_)
             | Self::Abandoned { .. }
+            | Self::Unfinished { .. }
             | Self::MovesBack { .. }
             | Self::Closed => None,
         }

@@ -54,7 +54,12 @@ impl ConsumerMetrics {
         let buffer = self.shared.buffer();
         let lag = buffer.assigned().map(|state| {
             let position = state.progress.position();
-            let unfinished = state.progress.unfinished().limit_by_work(position);
+            // With manual commits, a program may store its offsets elsewhere and mark no record.
+            let unfinished = if self.options.group.auto_commit.is_some() {
+                state.progress.unfinished().limit(position)
+            } else {
+                state.progress.unfinished().limit_by_work(position)
+            };
             Lag {
                 topic: state.topic.clone(),
                 partition: state.partition,

@@ -106,7 +106,12 @@ impl ConsumerProgress {
     /// committed.
     pub(super) fn begin_work(&self, offset: Offset) -> Option<WorkId> {
         let mut unfinished = self.unfinished();
-        (offset < self.position() && !self.moves_back(offset)).then(|| unfinished.begin(offset))
+        if self.moves_back(offset) {
+            // No work can mark the committed records of a stream, so they must not hold commits.
+            unfinished.mark_below(self.committed());
+            return None;
+        }
+        (offset < self.position()).then(|| unfinished.begin(offset))
     }
 
     /// The offset for an automatic commit.

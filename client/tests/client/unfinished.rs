@@ -77,6 +77,34 @@ async fn stream_commits_the_records_that_are_marked() {
 }
 
 #[tokio::test]
+async fn stream_still_commits_after_a_commit_ahead() {
+    let (cluster, client) = cluster(1, 1, 5).await;
+    let consumer = subscribed(&client).build().await.unwrap();
+    let committer = consumer.committer();
+    let mut records = consumer.map(Result::unwrap);
+    committer.begin(&within(records.next()).await.unwrap()).finish();
+    within(committer.commit_offsets([CommitOffset::new("events", 0, 3)])).await.unwrap();
+    for _ in 1..5 {
+        committer.begin(&within(records.next()).await.unwrap()).finish();
+    }
+    until("committing", || committed(&cluster) == [5]).await;
+}
+
+#[tokio::test]
+async fn lag_shows_the_unmarked_record_of_a_stream() {
+    let (_cluster, client) = cluster(1, 1, 5).await;
+    let consumer = subscribed(&client).build().await.unwrap();
+    let committer = consumer.committer();
+    let metrics = consumer.metrics();
+    let mut chunks = consumer.map(Result::unwrap).chunks(5);
+    let records = within(chunks.next()).await.unwrap();
+    for index in [0, 2, 3, 4] {
+        committer.begin(&records[index]).finish();
+    }
+    until("the lag", || metrics.lag()[0].records == Some(4)).await;
+}
+
+#[tokio::test]
 async fn every_commit_stops_at_open_work() {
     let (cluster, client) = cluster(1, 1, 6).await;
     let mut consumer = subscribed(&client).build().await.unwrap();

@@ -400,6 +400,7 @@ mod tests {
     use super::super::super::options::ConsumerOptions;
     use super::*;
     use crate::client::Client;
+    use crate::consumer::CommitError;
 
     const STOP: Offset = Offset::new(2);
 
@@ -445,6 +446,16 @@ mod tests {
         let mut consumer = revoked_within_a_batch();
         consumer.finish_batch();
         assert_eq!(consumer.activity(0), Some(Activity::Gone));
+    }
+
+    #[tokio::test]
+    async fn transaction_covers_no_open_work() {
+        let consumer = revoked_within_a_batch();
+        let work = consumer.committer().begin(&ConsumedRecord::new("events").unwrap());
+        let refused = consumer.positions();
+        assert!(matches!(refused, Err(CommitError::Unfinished { .. })), "{refused:?}");
+        work.finish();
+        assert!(!consumer.positions().unwrap().is_empty());
     }
 
     #[tokio::test]

@@ -40,7 +40,8 @@ impl Consumer {
         self.group.is_some() && self.options.group.auto_commit.is_none()
     }
 
-    /// The positions to commit. Fails if they do not cover all records that were returned.
+    /// The positions to commit. Fails if they do not cover all records that were returned, or if
+    /// they cover unfinished work.
     pub(crate) fn positions(&self) -> Result<Positions, CommitError> {
         if self.has_lost_records {
             let group = self.options.group.group.clone().unwrap_or_default();
@@ -49,9 +50,14 @@ impl Consumer {
         }
         let buffer = self.shared.buffer();
         let partitions = self.cursors.iter().zip(&buffer.partitions);
-        let moved = partitions.filter(|(cursor, _)| cursor.has_uncommitted());
-        let items = moved.map(|(cursor, state)| cursor.commit_item(state.id, cursor.position));
-        let items = items.collect();
+        let mut items = Vec::new();
+        for (cursor, state) in partitions.filter(|(cursor, _)| cursor.has_uncommitted()) {
+            let offset = cursor.progress.declare_done(cursor.position);
+            if offset < cursor.position {
+                return Err(CommitError::Unfinished { partition: state.group_partition(), offset });
+            }
+            items.push(cursor.commit_item(state.id, offset));
+        }
         Ok(Positions { committer: self.committer(), items })
     }
 
