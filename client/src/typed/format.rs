@@ -28,8 +28,9 @@ use super::schema::{Schema, SchemaUse};
 /// | dates and times | | an integer in the unit of the schema |
 /// | `decimal`, `uuid` | `Timestamp`, `Duration` | a type that serde treats as a string |
 ///
-/// As in JSON, serde types have no NaN and no infinity: such a number is written like `None`, and
-/// reading it fails.
+/// As in JSON, serde types have no NaN and no infinity. Such a number is written like `None`, so an
+/// `Option` loses it, and **Protobuf stores the field's default**. Reading a stored NaN or infinity
+/// fails.
 #[must_use = "`Client::topic` uses the format"]
 pub struct Format<T> {
     pub(super) serialize: fn(&T) -> Result<Vec<u8>, Cause>,
