@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 use thalweg_schema_formats::SchemaFormat;
 
 use super::error::Cause;
+use super::finite::to_json;
 #[cfg(feature = "schemas")]
 use super::schema::{Schema, SchemaUse};
 
@@ -28,9 +29,8 @@ use super::schema::{Schema, SchemaUse};
 /// | dates and times | | an integer in the unit of the schema |
 /// | `decimal`, `uuid` | `Timestamp`, `Duration` | a type that serde treats as a string |
 ///
-/// As in JSON, serde types have no NaN and no infinity. Such a number is written like `None`, so an
-/// `Option` loses it, and **Protobuf stores the field's default**. Reading a stored NaN or infinity
-/// fails.
+/// As in JSON, serde types have no NaN and no infinity. Sending such a number fails, and so does
+/// reading one into a float.
 #[must_use = "`Client::topic` uses the format"]
 pub struct Format<T> {
     pub(super) serialize: fn(&T) -> Result<Vec<u8>, Cause>,
@@ -43,7 +43,7 @@ impl<T: Serialize + DeserializeOwned> Format<T> {
     /// Plain JSON, without a schema.
     pub fn json() -> Self {
         Self {
-            serialize: |value| Ok(serde_json::to_vec(value)?),
+            serialize: |value| Ok(to_json(value)?),
             deserialize: |json| Ok(serde_json::from_slice(json)?),
             #[cfg(feature = "schemas")]
             schema: None,

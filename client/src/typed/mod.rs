@@ -7,6 +7,7 @@
 #[cfg(feature = "schemas")]
 mod codec;
 mod error;
+mod finite;
 mod format;
 mod process;
 #[cfg(feature = "schemas")]

@@ -36,6 +36,8 @@ impl Process<'_, Consumer> {
     ///
     /// A value that cannot be decoded is a failure of its record, with a [`TopicError`]. An
     /// unavailable registry is no failure: the record waits, and a warning is logged.
+    ///
+    /// A record of another topic fails, too, unless [`TypedTopic::also_in`] names that topic.
     pub async fn run_typed<T, V: FromValue<T>, F: Future<Output = Result<(), HandlerError>>>(
         self,
         topic: &TypedTopic<T>,
@@ -62,6 +64,11 @@ async fn handle<T, V: FromValue<T>, F: Future<Output = Result<(), HandlerError>>
     handler: &impl Fn(V, ConsumedRecord) -> F,
     record: ConsumedRecord,
 ) -> Result<(), HandlerError> {
+    if !topic.covers(record.topic.as_str()) {
+        let name = topic.name();
+        let cause = format!("the handler takes the type of topic {name}; see `also_in`");
+        return Err(TopicError::decode(&record, cause).into());
+    }
     let value = loop {
         match topic.decode(&record).await {
             Err(error) if error.is_temporary() => tracing::warn!(%error, "a record waits"),

@@ -38,6 +38,8 @@ use crate::record::Record;
 /// ```
 pub struct TypedTopic<T> {
     name: Arc<str>,
+    /// Further topics whose values have this type.
+    others: Arc<[String]>,
     serialize: fn(&T) -> Result<Vec<u8>, Cause>,
     deserialize: fn(&[u8]) -> Result<T, Cause>,
     #[cfg(feature = "schemas")]
@@ -58,6 +60,7 @@ impl Client {
     ) -> Result<TypedTopic<T>, TopicError> {
         Ok(TypedTopic {
             name: name.into(),
+            others: Arc::default(),
             serialize: format.serialize,
             deserialize: format.deserialize,
             #[cfg(feature = "schemas")]
@@ -77,6 +80,20 @@ impl<T> TypedTopic<T> {
     /// The topic's name.
     pub fn name(&self) -> &str {
         &self.name
+    }
+
+    /// Names further topics with the same type and format, whose records `run_typed` then accepts.
+    /// Sending and subscribing still use only [`Self::name`].
+    #[must_use]
+    pub fn also_in(mut self, topics: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        let added = topics.into_iter().map(|topic| topic.as_ref().to_owned());
+        self.others = self.others.iter().cloned().chain(added).collect();
+        self
+    }
+
+    /// Whether the program has said that the values of `topic` have this type.
+    pub(super) fn covers(&self, topic: &str) -> bool {
+        self.name() == topic || self.others.iter().any(|other| other == topic)
     }
 
     /// Encodes a value, and sends it as [`Producer::send`] does.
@@ -102,7 +119,7 @@ impl<T> TypedTopic<T> {
     }
 
     /// The value of a record, or `None` for a tombstone. Asks the registry when a writer's schema
-    /// first occurs.
+    /// first occurs. Takes a record of any topic.
     pub async fn decode(&self, record: &ConsumedRecord) -> Result<Option<T>, TopicError> {
         let Some(value) = &record.value else { return Ok(None) };
         let deserialize = |serialized: &[u8]| {
@@ -127,6 +144,7 @@ impl<T> Clone for TypedTopic<T> {
     fn clone(&self) -> Self {
         Self {
             name: Arc::clone(&self.name),
+            others: Arc::clone(&self.others),
             serialize: self.serialize,
             deserialize: self.deserialize,
             #[cfg(feature = "schemas")]

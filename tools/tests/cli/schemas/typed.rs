@@ -392,6 +392,50 @@ async fn handler_gets_values_and_no_record_is_skipped() {
 }
 
 #[tokio::test]
+async fn handler_gets_only_the_topics_of_its_type() {
+    let shop = Shop::start().await;
+    let orders = shop.topic::<Order>("orders", Format::json()).await;
+    let returns = shop.topic("returns", Format::json()).await;
+    shop.send(&returns, &order(1)).await;
+    let process = async || {
+        let consumer = shop.client.consumer().group("billing").subscribe([&orders, &returns]);
+        consumer.stop_at_end().build().await.unwrap().process()
+    };
+    let seen = RefCell::new(Vec::new());
+    let note = async |order: Order, _| {
+        seen.borrow_mut().push(order.id);
+        Ok(())
+    };
+    let error = process().await.run_typed(&orders, note).await.unwrap_err();
+    assert!(error.to_string().contains("takes the type of topic orders"), "{error}");
+    let both = orders.clone().also_in([&returns]);
+    process().await.run_typed(&both, note).await.unwrap();
+    assert_eq!(seen.take(), [1]);
+}
+
+#[tokio::test]
+async fn nan_never_becomes_another_value() {
+    const GAUGE: &str = r#"syntax = "proto3"; message Gauge { optional double level = 1; }"#;
+
+    #[derive(Clone, Serialize, Deserialize, prost::Message)]
+    struct Gauge {
+        #[prost(double, optional, tag = "1")]
+        level: Option<f64>,
+    }
+
+    let shop = Shop::start().await;
+    let gauge = Gauge { level: Some(f64::NAN) };
+    let with_prost = shop.topic("gauges", Format::prost(GAUGE, "Gauge")).await;
+    let record = shop.send(&with_prost, &gauge).await;
+    let read = with_prost.decode(&record).await.unwrap().unwrap();
+    assert!(read.level.unwrap().is_nan());
+    let with_serde = shop.topic::<Gauge>("gauges", Format::protobuf(GAUGE, "Gauge")).await;
+    assert!(cause(with_serde.decode(&record).await).contains("NaN"));
+    let error = with_serde.encode(&gauge).await.unwrap_err();
+    assert!(error.to_string().contains("NaN, which is not finite"), "{error}");
+}
+
+#[tokio::test]
 #[ignore = "slow: a failure of the registry is remembered for ten seconds"]
 async fn record_waits_for_an_unreachable_registry() {
     let shop = Shop::start().await;
