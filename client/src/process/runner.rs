@@ -1,5 +1,6 @@
 //! Passes the records of partitions to a handler, and reacts to its failures.
 
+use std::collections::BTreeMap;
 use std::task::Context;
 use std::time::Duration;
 
@@ -39,6 +40,9 @@ pub(super) struct HandlerRunner<'a, H, F> {
     handler: H,
     /// The failed records. They keep their lanes, but no place among the concurrent calls.
     failed: HandlerCalls<(OpenRecord, Remedy), BoxFuture<'static, HandlerResult>>,
+    /// The failed attempts in a transform, by slot and offset. They outlast an aborted transaction,
+    /// whose records are read again.
+    uncommitted_failures: BTreeMap<(usize, Offset), u32>,
     pub(super) backlog: RecordBacklog,
     /// The first error that ends the run.
     pub(super) error: Option<ProcessError>,
@@ -56,6 +60,7 @@ where
             calls: HandlerCalls::new(),
             handler,
             failed: HandlerCalls::new(),
+            uncommitted_failures: BTreeMap::new(),
             error: None,
         }
     }
@@ -143,6 +148,12 @@ where
 
     fn fail(&mut self, mut open: OpenRecord, error: HandlerError) {
         self.options.metrics.count_handler_failure();
+        if open.work.is_none() {
+            let count =
+                self.uncommitted_failures.entry((open.slot, open.record.offset)).or_insert(0);
+            open.failures = *count;
+            *count = count.saturating_add(1);
+        }
         open.failures = open.failures.saturating_add(1);
         let failed = FailedAttempt { record: &open.record, attempt: open.failures, error };
         let is_draining = self.backlog.partition(open.slot).end.is_some();
@@ -196,6 +207,13 @@ where
             self.backlog.partition(slot).failed -= 1;
             self.give_up(&open);
         }
+    }
+
+    /// Notes that a transaction has committed all records that were started.
+    pub(super) fn forget_committed_failures(&mut self) {
+        self.uncommitted_failures.retain(|(slot, offset), _| {
+            self.backlog.partition(*slot).last_started.is_none_or(|last| last < *offset)
+        });
     }
 
     /// Drops all records of a partition, also the running ones, and accepts new records of it.

@@ -198,6 +198,9 @@ where
             {
                 result = producer.retry_commit().await.map(|()| true);
             }
+            if matches!(result, Ok(true)) {
+                self.runner.forget_committed_failures();
+            }
             for slot in 0..consumer.slot_count() {
                 self.runner.cancel(slot);
             }

@@ -137,3 +137,17 @@ async fn transform_publishes_each_output_once_despite_failures() {
     assert!(failures.get() > 3);
     assert_eq!(values(&client, "output", 200).await, input);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn transform_counts_attempts_across_aborts() {
+    let broker = broker();
+    let client = broker.client();
+    filled(&client, "input", 1).await;
+    let producer = client.producer().transaction_timeout(Duration::from_secs(1));
+    let producer = producer.transactional("copier").await.unwrap();
+    let consumer = subscribed(&client, &["input"]).manual_commit().build().await.unwrap();
+    // The five pauses need more than two seconds.
+    let process = producer.transform(consumer).retries(5);
+    let error = within(process.run(async |_, _| Err("invalid".into()))).await.unwrap_err();
+    assert!(matches!(error, ProcessError::Handler { attempt: 6, .. }), "{error}");
+}
