@@ -412,7 +412,8 @@ impl ConsumerBuilder {
     }
 
     /// The time limit for closing; default 5 s. The last commit may take three quarters of it; then
-    /// the member leaves even without a response.
+    /// the member leaves even without a response. Before that, closing waits for open
+    /// [`Work`](crate::Work) for at most the same time.
     pub const fn close_timeout(mut self, timeout: Duration) -> Self {
         self.group_option = Some("close_timeout");
         self.options.group.close_timeout = timeout;

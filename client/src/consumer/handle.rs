@@ -8,7 +8,7 @@ mod transaction;
 
 use std::fmt;
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_core::Stream;
@@ -44,7 +44,9 @@ use crate::router::Router;
 ///
 /// The consumer is also a [`Stream`]. A combinator may take many records before it has finished
 /// one, so **a group commits a record of the stream only once it is marked as done**: by
-/// [`Work::finish`](crate::Work::finish), or by an explicit commit.
+/// [`Work::finish`](crate::Work::finish), or by an explicit commit. A warning is logged when an
+/// unmarked record stops the automatic commits. If a partition's unmarked records form more than
+/// 65,536 separate ranges of offsets, only an explicit commit can mark the further ones.
 ///
 /// ```no_run
 /// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::ConsumeError> {
@@ -69,8 +71,6 @@ pub struct Consumer {
     chunk: Option<Chunk>,
     batch: Option<OpenBatch>,
     scratch: Scratch,
-    /// Set once the application has taken a committer, or was warned that it needs one.
-    knows_committer: OnceLock<()>,
     /// The partition of the record or batch that was returned last. The next call marks it as done.
     current_slot: Option<usize>,
     /// Whether the current call returns events, too.
@@ -171,7 +171,6 @@ impl Consumer {
                 chunk: None,
                 batch: None,
                 scratch: Scratch::new(),
-                knows_committer: OnceLock::new(),
                 current_slot: None,
                 takes_events: false,
                 pending_event: None,
@@ -222,17 +221,11 @@ impl Consumer {
 
     /// Keeps commits before the record that was just returned, until the application marks it.
     fn leave_unmarked(&self, record: &ConsumedRecord) {
-        let Some(group) = &self.options.group.group else { return };
-        if let Some(cursor) = self.current_slot.and_then(|slot| self.cursors.get(slot)) {
+        if self.options.group.group.is_some()
+            && let Some(cursor) = self.current_slot.and_then(|slot| self.cursors.get(slot))
+        {
             cursor.progress.unfinished().add_unmarked(record.offset);
-        }
-        if self.options.group.auto_commit.is_some() {
-            self.knows_committer.get_or_init(|| {
-                tracing::warn!(
-                    group,
-                    "the records of a `Stream` are not committed until they are marked as done: use `Consumer::process`, `Consumer::next` or `Committer::begin`"
-                );
-            });
+            self.shared.note_stream();
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The fetch buffer behind its lock, and the notifications between the consumer's tasks.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{Notify, watch};
@@ -31,6 +31,8 @@ pub(crate) struct ConsumerShared {
     pub(crate) counters: ConsumerCounters,
     /// How often the application has asked for records.
     polls: AtomicU64,
+    /// Whether the application has taken a record through `Stream`.
+    is_stream: AtomicBool,
 }
 
 impl ConsumerShared {
@@ -44,6 +46,7 @@ impl ConsumerShared {
             is_assigned: watch::Sender::new(false),
             counters: ConsumerCounters::default(),
             polls: AtomicU64::new(0),
+            is_stream: AtomicBool::new(false),
         }
     }
 
@@ -54,6 +57,14 @@ impl ConsumerShared {
 
     pub(crate) fn polls(&self) -> u64 {
         self.polls.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn note_stream(&self) {
+        self.is_stream.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_stream(&self) -> bool {
+        self.is_stream.load(Ordering::Relaxed)
     }
 
     pub(crate) fn buffer(&self) -> MutexGuard<'_, FetchBuffer> {

@@ -11,6 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use thalweg_protocol::Offset;
 
+/// The most ranges of unmarked records, which need about 2 MiB.
+const UNMARKED_RANGES_MAX: usize = 65_536;
+
 /// Names one piece of work. The number tells it from other work on the same record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct WorkId {
@@ -30,6 +33,10 @@ pub(super) struct Unfinished {
     /// The offset after the last record on which work has begun.
     begun_end: Option<Offset>,
     begun: u64,
+    /// The unmarked record that held back commits at the last check.
+    checked: Option<Offset>,
+    /// The last record that a check has returned.
+    reported: Option<Offset>,
 }
 
 impl Unfinished {
@@ -38,12 +45,14 @@ impl Unfinished {
             Some((_, end)) if *end >= offset => *end = offset.next().max(*end),
             _ => drop(self.unmarked.insert(offset, offset.next())),
         }
+        self.bound_unmarked();
     }
 
     pub(super) fn begin(&mut self, offset: Offset) -> WorkId {
         self.split_unmarked(offset);
         self.split_unmarked(offset.next());
         self.unmarked.remove(&offset);
+        self.bound_unmarked();
         self.abandoned.remove(&offset);
         self.begun_end = self.begun_end.max(Some(offset.next()));
         self.begun += 1;
@@ -84,6 +93,28 @@ impl Unfinished {
             let end = std::mem::replace(end, at);
             self.unmarked.insert(at, end);
         }
+    }
+
+    /// Joins the last two ranges if there are too many. The offsets between them become unmarked,
+    /// so this can only hold commits back.
+    fn bound_unmarked(&mut self) {
+        if self.unmarked.len() > UNMARKED_RANGES_MAX
+            && let Some((_, end)) = self.unmarked.pop_last()
+            && let Some(mut last) = self.unmarked.last_entry()
+        {
+            *last.get_mut() = end;
+        }
+    }
+
+    /// The unmarked record that holds back commits, if it did so at the previous check, too, or if
+    /// no check follows. Returns each record once.
+    pub(super) fn check_standstill(&mut self, is_last: bool) -> Option<Offset> {
+        let first = self.unmarked.keys().next().copied();
+        let first = first.filter(|offset| self.limit_by_work(*offset) == *offset);
+        let previous = std::mem::replace(&mut self.checked, first);
+        let offset = first.filter(|_| (is_last || previous == first) && self.reported != first)?;
+        self.reported = first;
+        Some(offset)
     }
 
     /// Lowers `end` to the first record whose work is open or abandoned.
@@ -141,6 +172,39 @@ mod tests {
         assert_eq!(finished(&unfinished), Some(41));
         unfinished.end(again);
         assert_eq!(finished(&unfinished), Some(42));
+    }
+
+    #[test]
+    fn gaps_need_bounded_memory_and_mark_no_record() {
+        let mut unfinished = Unfinished::default();
+        let offsets = (0..70_000).map(|number| Offset::new(2 * number));
+        for offset in offsets.clone() {
+            unfinished.add_unmarked(offset);
+        }
+        assert_eq!(unfinished.unmarked.len(), UNMARKED_RANGES_MAX);
+        let end = Offset::new(140_000);
+        for offset in offsets {
+            assert!(unfinished.limit(end) <= offset);
+            let id = unfinished.begin(offset);
+            unfinished.end(id);
+        }
+        unfinished.mark_below(end);
+        assert_eq!(unfinished.limit(end), end);
+    }
+
+    #[test]
+    fn record_that_stays_unmarked_is_reported_once() {
+        let mut unfinished = Unfinished::default();
+        let [first, second] = [40, 41].map(Offset::new);
+        unfinished.add_unmarked(first);
+        unfinished.add_unmarked(second);
+        for expected in [None, Some(first), None] {
+            assert_eq!(unfinished.check_standstill(false), expected);
+        }
+        let id = unfinished.begin(first);
+        assert_eq!(unfinished.check_standstill(true), None);
+        unfinished.end(id);
+        assert_eq!(unfinished.check_standstill(true), Some(second));
     }
 
     #[test]

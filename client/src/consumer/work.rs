@@ -11,7 +11,8 @@ use super::unfinished::WorkId;
 
 /// A record in progress, from [`Committer::begin`](crate::Committer::begin). No commit covers it
 /// before [`finish`](Self::finish), and a revocation of its partition waits for it up to the drain
-/// timeout. Once the member has lost the partition, the work has no effect on commits.
+/// timeout. Closing the consumer waits for it up to the close timeout. Once the member has lost the
+/// partition, the work has no effect on commits.
 ///
 /// Dropping it abandons the record: the partition's commits stay before it, a warning is logged,
 /// and commits report [`CommitError::Abandoned`](crate::CommitError::Abandoned). To go on, begin

@@ -107,7 +107,9 @@ async fn lag_shows_the_unmarked_record_of_a_stream() {
 #[tokio::test]
 async fn every_commit_stops_at_open_work() {
     let (cluster, client) = cluster(1, 1, 6).await;
-    let mut consumer = subscribed(&client).build().await.unwrap();
+    // This task holds the work, so `close` waits for its whole timeout.
+    let builder = subscribed(&client).close_timeout(Duration::from_secs(2));
+    let mut consumer = builder.build().await.unwrap();
     read(&mut consumer, 2).await;
     let _open = begin(&mut consumer, 1).await;
     let later = read(&mut consumer, 3).await;
@@ -115,6 +117,21 @@ async fn every_commit_stops_at_open_work() {
     within(consumer.commit()).await.unwrap();
     within(consumer.close()).await.unwrap();
     assert_eq!(committed(&cluster), [2]);
+}
+
+#[tokio::test]
+async fn close_waits_for_open_work_and_commits_it() {
+    let (cluster, client) = cluster(1, 1, 3).await;
+    let builder = subscribed(&client).close_timeout(Duration::from_hours(1));
+    let mut consumer = builder.build().await.unwrap();
+    let works = begin(&mut consumer, 3).await;
+    let mut closing = Box::pin(consumer.close());
+    let early = tokio::time::timeout(Duration::from_millis(200), &mut closing).await;
+    assert!(early.is_err(), "{early:?}");
+    assert_eq!(cluster.state().groups.members.len(), 1);
+    works.into_iter().for_each(Work::finish);
+    within(closing).await.unwrap();
+    assert_eq!(committed(&cluster), [3]);
 }
 
 #[tokio::test]

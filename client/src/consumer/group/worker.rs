@@ -10,6 +10,7 @@ mod commits;
 mod owned;
 mod partitions;
 mod spare;
+mod unmarked;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -37,7 +38,7 @@ use crate::error::{CallError, ConsumeError};
 use crate::retry::Backoff;
 use crate::router::{Router, Wait};
 
-use closing::Closing;
+use closing::{CloseRequest, Closing};
 pub(crate) use commits::{CommitItem, ExplicitCommit};
 use commits::{Commits, PendingCommit};
 use owned::OwnedPartition;
@@ -171,6 +172,7 @@ pub(crate) struct GroupTask {
     fetch_backoff: Backoff,
     spare: Spare,
     commits: Commits,
+    close_request: Option<CloseRequest>,
     closing: Option<Closing>,
     polls_seen: u64,
     last_poll: Instant,
@@ -222,6 +224,7 @@ impl GroupStart {
             is_fetching_offsets: false,
             fetch_offsets_at: started_at,
             spare: Spare::AskAt(started_at),
+            close_request: None,
             closing: None,
             polls_seen: 0,
             last_poll: started_at,
@@ -245,8 +248,9 @@ impl GroupTask {
                 return self.end().await;
             }
             let is_ending = self.is_ending();
+            let is_open = !is_ending && self.close_request.is_none();
             tokio::select! {
-                () = stop.cancelled(), if !is_ending => self.close(false, None),
+                () = stop.cancelled(), if is_open => self.request_close(false, None),
                 Some(command) = self.commands.recv(), if !is_ending => self.handle_command(command),
                 Some(outcome) = self.outcomes.next(), if !self.outcomes.is_empty() => {
                     self.handle_outcome(outcome);
@@ -265,6 +269,7 @@ impl GroupTask {
     fn work(&mut self) {
         let now = now();
         self.wake_at = now + IDLE;
+        self.close_if_due(now);
         let mut effects = Vec::new();
         if let Some(member) = &mut self.member {
             member.tick(now, &mut effects);
@@ -289,7 +294,9 @@ impl GroupTask {
     fn handle_command(&mut self, command: GroupTaskCommand) {
         match command {
             GroupTaskCommand::Commit(commit) => self.commit_explicitly(commit),
-            GroupTaskCommand::Close { for_good, reply } => self.close(for_good, Some(reply)),
+            GroupTaskCommand::Close { for_good, reply } => {
+                self.request_close(for_good, Some(reply));
+            }
         }
     }
 

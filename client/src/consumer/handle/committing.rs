@@ -151,7 +151,6 @@ impl Consumer {
 
     /// Returns a handle that commits from other tasks, also for records that finish out of order.
     pub fn committer(&self) -> Committer {
-        self.knows_committer.get_or_init(|| ());
         Committer {
             router: Arc::clone(&self.router),
             options: Arc::clone(&self.options),
@@ -222,6 +221,10 @@ impl Consumer {
     /// Closes the consumer. Commits the finished records (unless commits are manual) and leaves
     /// the group at once, so that other members take over within a second. A static member leaves
     /// temporarily: its partitions stay reserved for its session timeout.
+    ///
+    /// First it waits for open [`Work`](crate::Work), up to the
+    /// [close timeout](crate::ConsumerBuilder::close_timeout). So finish or drop the work that the
+    /// calling task holds.
     ///
     /// The last returned record is left out, because its work may have failed. If it is done, call
     /// [`Self::commit`] first. Dropping a consumer closes it in the background.

@@ -14,6 +14,15 @@ use crate::consumer::commit::CommitError;
 use crate::consumer::group_event::GroupEvent;
 use crate::error::CallError;
 
+/// How often a closing consumer checks whether its open work has ended.
+const WORK_CHECK_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A close that waits for open work. Meanwhile the member keeps its partitions, and commits.
+pub(super) struct CloseRequest {
+    then: Then,
+    until: Instant,
+}
+
 /// The progress of leaving.
 pub(super) struct Closing {
     then: Then,
@@ -59,13 +68,36 @@ impl Closing {
 }
 
 impl GroupTask {
-    /// Commits the finished records, leaves the group and ends the worker, within the close timeout
-    /// even if no broker responds.
-    pub(super) fn close(
+    pub(super) fn request_close(
         &mut self,
         for_good: bool,
         reply: Option<oneshot::Sender<Result<(), CommitError>>>,
     ) {
+        let until = crate::clock::now() + self.options.group.close_timeout;
+        self.close_request = Some(CloseRequest { then: Then::End { for_good, reply }, until });
+    }
+
+    /// Begins a requested close once no work is open, so that the next owner of a partition does
+    /// not run the same records at the same time, or once the close timeout has passed.
+    pub(super) fn close_if_due(&mut self, now: Instant) {
+        let Some(request) = self.close_request.take() else { return };
+        let has_open_work =
+            self.shared.buffer().partitions.iter().any(|it| it.progress.delays_release(false));
+        if has_open_work {
+            if now < request.until {
+                self.wake_at = self.wake_at.min(now + WORK_CHECK_INTERVAL);
+                self.close_request = Some(request);
+                return;
+            }
+            tracing::warn!(group = %self.group, "the close timeout has expired with open work");
+        }
+        self.close(request.then);
+    }
+
+    /// Commits the finished records, leaves the group and ends the worker, within the close timeout
+    /// even if no broker responds.
+    fn close(&mut self, then: Then) {
+        self.warn_of_unmarked(true);
         // Earlier commands go first.
         while let Ok(GroupTaskCommand::Commit(commit)) = self.commands.try_recv() {
             self.commit_explicitly(commit);
@@ -78,7 +110,6 @@ impl GroupTask {
             buffer.release_partitions(&all);
             buffer.set_open(false);
         }
-        let then = Then::End { for_good, reply };
         match &mut self.closing {
             // A temporary leave already commits the last records, and the caller needs that
             // outcome.

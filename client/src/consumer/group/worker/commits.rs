@@ -230,6 +230,7 @@ impl GroupTask {
         {
             if now >= self.commits.next_auto {
                 self.commits.next_auto = now + interval;
+                self.warn_of_unmarked(false);
                 let abandoned = self.shared.buffer().abandoned();
                 self.report_failure(abandoned.map_or(Ok(()), Err));
                 let items = self.uncommitted(None);
