@@ -135,6 +135,11 @@ impl BatchHeader {
         self.base_sequence.plus(self.last_offset_delta)
     }
 
+    /// Whether the batch has fewer records than offsets. It was written with a record for each.
+    pub const fn is_thinned(&self) -> bool {
+        self.record_count <= self.last_offset_delta
+    }
+
     /// Whether the batch is from an idempotent producer.
     pub fn is_idempotent(&self) -> bool {
         self.producer != ProducerId::NONE

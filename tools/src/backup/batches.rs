@@ -40,9 +40,7 @@ pub(super) fn advance(copy: &mut BackedUpPartition, batches: &Bytes) -> Result<A
         copy.last_epoch = header.leader_epoch.get();
         copy.leader_epoch = copy.leader_epoch.max(copy.last_epoch);
         added.has_lost_range |= header.attributes.is_lost();
-        // A batch spans `last_offset_delta + 1` offsets, and is written with a record for each.
-        added.is_compacted |=
-            header.record_count <= header.last_offset_delta && !header.attributes.is_lost();
+        added.is_compacted |= header.is_thinned() && !header.attributes.is_lost();
     }
     if !reader.rest().is_empty() {
         return Err(format!("the batch at offset {} is incomplete", copy.log_end));
@@ -57,8 +55,7 @@ pub(super) fn contradicts(copied: &BatchHeader, current: &BatchHeader) -> bool {
         (header.base_offset, header.last_offset_delta, header.producer, header.base_sequence)
     };
     let fingerprint = |header: &BatchHeader| {
-        let is_as_written = header.record_count > header.last_offset_delta
-            && !header.attributes.has_delete_horizon();
+        let is_as_written = !header.is_thinned() && !header.attributes.has_delete_horizon();
         Fingerprint { epoch: None, checksum: is_as_written.then_some(header.crc) }
     };
     origin(copied) != origin(current)

@@ -127,10 +127,8 @@ async fn run(repair: Repair, options: FetcherOptions) -> Repaired {
 /// Below `removed_tombstones_end` a batch may have a record whose tombstone the leader has removed.
 pub fn uncompacted(records: &Bytes, removed_tombstones_end: Offset) -> Bytes {
     let headers = BatchReader::new(records.clone()).map_while(Result::ok).map(|batch| batch.header);
-    let usable = headers.take_while(|header| {
-        header.base_offset >= removed_tombstones_end
-            && header.record_count > header.last_offset_delta
-    });
+    let usable = headers
+        .take_while(|header| header.base_offset >= removed_tombstones_end && !header.is_thinned());
     records.slice(..usable.map(|header| header.total_bytes()).sum::<usize>())
 }
 

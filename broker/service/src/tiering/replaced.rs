@@ -221,8 +221,7 @@ impl<'a> OwnCopy<'a> {
             && stored.attributes.is_control()
             && (own.producer, own.max_timestamp) == (stored.producer, stored.max_timestamp);
         // An erasure or a deletion may have thinned only one of the two.
-        let is_thinned = |batch: &BatchHeader| batch.record_count <= batch.last_offset_delta;
-        let may_be_same = (is_thinned(&own) || is_thinned(&stored))
+        let may_be_same = (own.is_thinned() || stored.is_thinned())
             && (own.base_offset, own.last_offset_delta)
                 == (stored.base_offset, stored.last_offset_delta)
             && (own.producer, own.leader_epoch) == (stored.producer, stored.leader_epoch);

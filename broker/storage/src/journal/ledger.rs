@@ -65,7 +65,7 @@ pub struct JournalWork {
     pub write_back_pause: Option<Duration>,
     /// Files have records, so the journal needs ticks until they are erased.
     pub has_records: bool,
-    /// Old frames that an erasure of records waits for can be erased now.
+    /// Old frames that an order of erasure waits for can be zeroed now.
     pub has_awaited_frames: bool,
 }
 

@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use thalweg_protocol::batch::{Batch, BatchReader};
+use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader};
 use thalweg_protocol::{Offset, TimeRange, TimestampMs};
 
 use super::build::{BuiltObject, append_trailer};
@@ -104,8 +104,9 @@ impl WholeObject {
         let headers: Vec<_> = block.batches().map(|batch| batch.header).collect();
         let covers = headers.first()?.base_offset <= offsets.start
             && headers.last()?.next_offset() == offsets.end;
-        // An erasure may have reached the disk before the store.
-        let is_thinned = headers.iter().any(|it| it.record_count <= it.last_offset_delta);
+        // An erasure may have reached the disk before the store. The block has one checksum, so a
+        // thinned batch spares all of its batches the comparison.
+        let is_thinned = headers.iter().any(BatchHeader::is_thinned);
         if !covers || (block.entry.crc != entry.crc && !is_thinned) {
             return None;
         }
