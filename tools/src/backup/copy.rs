@@ -632,7 +632,14 @@ impl Run<'_> {
             self.runtime.block_on(fetch).map_err(|error| Failure::failed(error.to_string()))?;
         let from = Offset::new(copy.log_end);
         let next = match fetched? {
-            StoredBatches::Read(batches) => return Ok(Some(cut_below(from, batches))),
+            StoredBatches::Read(batches) => {
+                // The cluster may have lost records since the former run copied them.
+                if let Some(former) = source.former.filter(|it| it.erasure != source.erasure) {
+                    let lost = lost_ranges(from.get(), &batches);
+                    self.enforce(&verdict::of_last_copies(source.name(), former, &lost))?;
+                }
+                return Ok(Some(cut_below(from, batches)));
+            }
             StoredBatches::Gone => return Ok(None),
             StoredBatches::Damaged { next } => next,
         };

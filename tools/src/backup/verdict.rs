@@ -8,7 +8,7 @@
 //! | first | [`ClusterFacts`] |
 //! | before any copy | [`InventoryFacts`] |
 //! | before the copy of a partition | [`LogFacts`], and then [`ReuseFacts`] |
-//! | during that copy | [`of_damage`], [`of_compacted_copy`], and `queue_logs.rs` |
+//! | during that copy | [`of_damage`], [`of_last_copies`], [`of_compacted_copy`], and `queue_logs.rs` |
 //! | after a further pass | [`of_unfinished_commits`], [`of_cut`] |
 //! | before the manifest is replaced | [`of_manifest`], [`of_deleted_topics`], and `losses.rs` |
 
@@ -333,7 +333,21 @@ pub(super) fn of_damage(
     let mut verdict = Verdict::default();
     verdict.add(name.records(backup::DAMAGED_RECORDS, damaged.clone()));
     if let Some(former) = former {
-        let copied = damaged.start.max(former.log_start)..damaged.end.min(former.log_end);
+        verdict.extend(of_last_copies(name, former, std::slice::from_ref(&damaged)));
+    }
+    verdict.add(name.records(backup::LOST_RANGE, damaged));
+    verdict
+}
+
+/// The verdict on replacing the `former` copy by one that has these `lost` ranges.
+pub(super) fn of_last_copies(
+    name: PartitionName<'_>,
+    former: &BackedUpPartition,
+    lost: &[Range<i64>],
+) -> Verdict {
+    let mut verdict = Verdict::default();
+    for range in lost {
+        let copied = range.start.max(former.log_start)..range.end.min(former.log_end);
         let has_them = |file: &BackedUpSegment| {
             !file.is_gap() && file.base_offset < copied.end && copied.start < file.end_offset
         };
@@ -341,7 +355,6 @@ pub(super) fn of_damage(
             verdict.add(name.records(backup::LAST_COPY, copied));
         }
     }
-    verdict.add(name.records(backup::LOST_RANGE, damaged));
     verdict
 }
 

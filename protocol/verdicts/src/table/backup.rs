@@ -144,8 +144,8 @@ codes! {
         "", hint: "--skip-damaged backs up all other records",
         advises_option: true;
 
-    /// The run copies the whole partition again, as it does for each compacted topic. It would
-    /// replace records of the backup by a lost range.
+    /// The run copies the whole partition again, as it does for each compacted topic and after an
+    /// erasure. It would replace records of the backup by a lost range.
     LAST_COPY = "last-copy", Unknown, RefuseWithout(PRUNE),
         "{partition}: the backup may have the last intact copy of offsets {first} to {last}, \
          which this run would replace",

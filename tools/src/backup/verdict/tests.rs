@@ -312,6 +312,18 @@ fn lost_range_replaces_copied_records_only_with_prune() {
 }
 
 #[test]
+fn each_lost_range_of_the_cluster_may_hit_a_last_copy() {
+    let topic = topic(1, Vec::new());
+    let former =
+        BackedUpPartition { segments: vec![file(0..4), gap(4..5), file(5..8)], ..copy(2..8) };
+    check(&of_last_copies(name(&topic), &former, &[1..2, 4..5, 8..9]), &[]);
+    let verdict = of_last_copies(name(&topic), &former, &[4..5, 7..9]);
+    check(&verdict, &[backup::LAST_COPY]);
+    assert_eq!(verdict.rule(&[]).refusals.len(), 1);
+    assert!(verdict.rule(&[PRUNE]).refusals.is_empty());
+}
+
+#[test]
 fn compacted_copy_must_be_faster_than_tombstones_expire() {
     let topic = topic(1, Vec::new());
     check(&of_compacted_copy(name(&topic), 1_000, 1_000), &[]);

@@ -277,6 +277,22 @@ fn skipped_damage_replaces_no_intact_copy() {
 }
 
 #[test]
+fn copy_after_an_erasure_replaces_no_intact_copy() {
+    let site = Site::start();
+    site.run("topic create events -p 1").good();
+    for line in ["one\n", "damaged\n", "three\n"] {
+        site.produce("events", line);
+    }
+    site.run("backup create backup").good();
+    let before = site.manifest();
+    site.run("erase events 0/0 --yes --accept large-share").good();
+    let site = with_damage(site);
+    site.run("backup create backup --skip-damaged --drop-earlier")
+        .failed(1, &["last intact copy", "--prune"]);
+    assert_eq!(site.manifest(), before);
+}
+
+#[test]
 fn scrub_names_the_batches_that_have_no_witness() {
     let mut site = Site::backed_up();
     assert_eq!(site.broker.stop(), 0);
