@@ -123,13 +123,13 @@ pub use metadata::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     BrokerRemoved, CatalogBegun, CatalogWritten, ClusterCreated, ClusterRecovered,
     ControllerChanged, CredentialsChanged, DirectoryAssigned, DirectoryRegistered, DrainChanged,
-    ErasureConfirmed, ErasureEnded, ErasureOrdered, FactorChanged, FormerPasswordChanged,
-    GroupConfigChanged, HeadsChanged, LeaderEpochsRaised, METADATA_VERSION, METADATA_VERSION_MIN,
-    MetadataRecord, MetadataVersionRaised, NamesLost, PartitionChanged, PartitionsAdded,
-    ProducerIdsGranted, ProducerIdsReserved, QuotaChanged, RequestsAnswered, SAFE_DEFAULTS_SINCE,
-    SaltKeyChosen, SettingsChanged, SicknessChanged, SpaceStopsChanged, StoreClaimChanged,
-    StoreProblemChanged, TopicConfigChanged, TopicCreated, TopicDeleted, TopicRenamed, TopicsGone,
-    VotersChanged, VotersChosen,
+    ERASURE_SINCE, ErasureConfirmed, ErasureEnded, ErasureOrdered, FactorChanged,
+    FormerPasswordChanged, GroupConfigChanged, HeadsChanged, LeaderEpochsRaised, METADATA_VERSION,
+    METADATA_VERSION_MIN, MetadataRecord, MetadataVersionRaised, NamesLost, PartitionChanged,
+    PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved, QuotaChanged, RequestsAnswered,
+    SAFE_DEFAULTS_SINCE, SaltKeyChosen, SettingsChanged, SicknessChanged, SpaceStopsChanged,
+    StoreClaimChanged, StoreProblemChanged, TopicConfigChanged, TopicCreated, TopicDeleted,
+    TopicRenamed, TopicsGone, VotersChanged, VotersChosen,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;

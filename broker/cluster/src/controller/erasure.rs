@@ -2,7 +2,7 @@
 //!
 //! | request | accepted if | effect |
 //! |---|---|---|
-//! | order | the leader epoch is current; the topic is neither protected nor internal, and no merge holds it | adds the ranges and the offsets below the log start, and raises the number |
+//! | order | the leader epoch is current; the topic is neither protected nor internal, and no merge holds it | adds the ranges and the offsets below the log start, and raises the number, unless the request only repeats the open order |
 //! | confirm | the number and the partition epoch are current | records the copy; the last copy ends the order |
 //!
 //! Nothing revokes an order, so a replica carries it out whatever the settings have become.
@@ -16,7 +16,7 @@ use super::partition_draft::PartitionDraft;
 use super::plan::ControllerPlan;
 use super::protection::check_unprotected;
 use super::{Refusal, Rules, replicas};
-use crate::metadata::erasures::{EndedErasures, ErasedCopy};
+use crate::metadata::erasures::{EndedErasures, ErasedCopy, ErasureOrder};
 use crate::metadata::field::fields;
 use crate::metadata::image::{Configs, Image, PartitionEpoch, Topic};
 use crate::metadata::record::{ErasureConfirmed, ErasureEnded, ErasureOrdered, MetadataRecord};
@@ -71,6 +71,12 @@ pub(crate) fn order_erasure(
         leader_epoch: entry.leader_epoch,
         includes_earlier_epochs: true,
     };
+    if asked.ranges.is_empty()
+        && let Some(order) = image.erasures().order(partition)
+        && already_covers(order, topic, deleted, rules)
+    {
+        return Ok((Vec::new(), order.number));
+    }
     let open = image.erasures().order(partition).map_or(0, |order| order.number);
     // With the index, a cluster that was recovered from older metadata rarely repeats a number.
     let number = image.index().get().max(open).max(image.erasures().ended(partition).last) + 1;
@@ -90,6 +96,23 @@ pub(crate) fn order_erasure(
         plan.add(Vec::from_iter(draft.finish()))?;
     }
     Ok((plan.into_records(), number))
+}
+
+/// Whether an open order serves a request for the `deleted` offsets alone, so that its confirmations
+/// may stay. In a compacted topic it never does: they may be older than the last compaction.
+fn already_covers(
+    order: &ErasureOrder,
+    topic: &Topic,
+    deleted: ErasedRange,
+    rules: &Rules,
+) -> bool {
+    let covers = |range: ErasedRange| {
+        // The order itself has begun the next epoch of a tiered partition.
+        let epoch = if topic.is_tiered() { range.leader_epoch.next() } else { range.leader_epoch };
+        range.includes_earlier_epochs && deleted.end <= range.end && deleted.leader_epoch <= epoch
+    };
+    let config = TopicConfig::resolve(&rules.topic_defaults, &topic.configs);
+    !config.cleanup_policy.compacts() && order.offsets.ranges().any(covers)
 }
 
 fn check_topic(

@@ -66,6 +66,10 @@ pub(crate) const SHARING_SINCE: u16 = 8;
 /// read. All records, calls and files that release 0.6.0 cannot read wait for this version.
 pub const SAFE_DEFAULTS_SINCE: u16 = 9;
 
+/// The first version with orders of erasure, whose brokers can read an object that is rewritten
+/// meanwhile.
+pub const ERASURE_SINCE: u16 = 9;
+
 /// The minimum size of an encoded record: kind, version and length.
 pub(crate) const RECORD_BYTES_MIN: usize = 8;
 

@@ -68,7 +68,7 @@ fn order_ends_with_the_last_current_confirmation() {
     cluster.confirm(first, &[1, 2, 0, 4]);
     assert_eq!(cluster.awaited(), [replica(3)]);
 
-    let second = cluster.erase(0).unwrap();
+    let second = cluster.erase(2).unwrap();
     cluster.confirm(first, &[1, 2, 3]);
     assert_eq!(cluster.awaited(), [1, 2, 3].map(replica), "the number has risen");
     let offsets = &cluster.image.erasures().order(topic_partition(0)).unwrap().offsets;
@@ -86,6 +86,22 @@ fn order_ends_with_the_last_current_confirmation() {
     let ended = EndedErasures { last: third, last_with_records: second };
     assert_eq!(cluster.image.erasures().ended(topic_partition(0)), ended);
     assert!(first < second && second < third);
+}
+
+#[test]
+fn request_that_adds_nothing_keeps_the_confirmations() {
+    let mut cluster = ControllerCluster::with_partition(&[]);
+    let first = cluster.erase(1).unwrap();
+    cluster.confirm(first, &[1, 2]);
+    assert_eq!(cluster.erase(0), Ok(first));
+    assert_eq!(cluster.awaited(), [replica(3)]);
+    let repeated = cluster.new_erasure(topic_partition(0), 0);
+    let with_more_deleted = NewErasure { log_start: Offset::new(11), ..repeated };
+    assert!(cluster.order_erasure(with_more_deleted).unwrap() > first);
+
+    let mut cluster = ControllerCluster::with_partition(&[("cleanup.policy", "compact")]);
+    let first = cluster.erase(0).unwrap();
+    assert!(cluster.erase(0).unwrap() > first, "a compaction may have run in between");
 }
 
 #[test]

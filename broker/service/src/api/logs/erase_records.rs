@@ -5,7 +5,7 @@
 //! never learns the condition that has selected them.
 
 use thalweg_cluster::request::OrderErasure;
-use thalweg_cluster::{NewErasure, Refusal, SAFE_DEFAULTS_SINCE};
+use thalweg_cluster::{ERASURE_SINCE, NewErasure, Refusal};
 use thalweg_partition::Partition;
 use thalweg_protocol::native::{
     ERASED_RANGES_MAX, EraseRecordsRequest, EraseRecordsResponse, RangeToErase,
@@ -51,8 +51,8 @@ impl Call for EraseRecordsRequest {
 
 fn prepare(services: &Services, request: &EraseRecordsRequest) -> Result<NewErasure, Failure> {
     let found = services.metadata.image().metadata_version();
-    if found < SAFE_DEFAULTS_SINCE {
-        return Err(Refusal::NotUpgraded { found, needed: SAFE_DEFAULTS_SINCE }.into());
+    if found < ERASURE_SINCE {
+        return Err(Refusal::NotUpgraded { found, needed: ERASURE_SINCE }.into());
     }
     let topic_partition = TopicPartition::new(request.topic, request.partition);
     let partition = services.table.get(topic_partition)?;
