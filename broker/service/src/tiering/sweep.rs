@@ -19,7 +19,8 @@
 //! counted.
 //!
 //! The object with the log start loses its deleted records, by the same rules. A temporary file is
-//! deleted once two sweeps have seen it. Reads no clock and starts no task.
+//! deleted once two sweeps of the whole store have seen it, or many sweeps for orders. Reads no
+//! clock and starts no task.
 
 mod partition;
 
@@ -38,7 +39,9 @@ use thalweg_tiering::{Chain, Objects, RemoteError, Store, StoreError};
 
 #[cfg(test)]
 pub(super) use self::partition::is_decided;
-use thalweg_cluster::{Catalog, CatalogName, ControllerRequest, ErasedCopy, Image, Ownership};
+use thalweg_cluster::{
+    Catalog, CatalogName, ControllerRequest, ERASURE_SINCE, ErasedCopy, Image, Ownership,
+};
 
 use self::partition::{Examined, examine};
 use super::catalogs::{find_ownership, names_in, read_catalog, store_catalog};
@@ -53,8 +56,9 @@ const BATCH_MAX: usize = 256;
 
 const DELETIONS_AT_ONCE: usize = 8;
 
-/// The metadata version from which all brokers can read an object that is rewritten meanwhile.
-const REWRITES_SINCE: u16 = 9;
+/// The sweeps for orders that must see a temporary file before it counts as abandoned. They come
+/// seconds apart, and a slow write takes minutes.
+const SIGHTINGS_MIN: u32 = 60;
 
 #[derive(Clone, Copy, Debug)]
 pub struct SweepOptions {
@@ -126,8 +130,9 @@ pub struct Sweeper {
     /// The catalogs from which sweeps for orders have worked. An older catalog lists objects that
     /// they have deleted.
     ahead: BTreeMap<TopicPartition, CatalogName>,
-    /// The temporary files in the last listing of each partition that had any.
-    temporary: BTreeMap<TopicPartition, Vec<String>>,
+    /// The temporary files in the last listing of each partition that had any, with their
+    /// sightings.
+    temporary: BTreeMap<TopicPartition, BTreeMap<String, u32>>,
 }
 
 impl Sweeper {
@@ -175,15 +180,22 @@ impl Sweeper {
                     return Sweep { problem: Some(error.to_string()), ..Sweep::default() };
                 }
             };
-            let may_rewrite = image().metadata_version() >= REWRITES_SINCE;
+            let may_rewrite = image().metadata_version() >= ERASURE_SINCE;
             if (self.was_held, self.may_rewrite) != (is_held, may_rewrite) {
                 self.examined.clear();
             }
             self.was_held = is_held;
             self.may_rewrite = may_rewrite;
             let batch = Vec::new();
-            let mut run =
-                Run { sweeper: self, objects, catalog, image, batch, result: Sweep::default() };
+            let mut run = Run {
+                sweeper: self,
+                objects,
+                catalog,
+                image,
+                scope,
+                batch,
+                result: Sweep::default(),
+            };
             let swept = match scope {
                 SweepScope::All => run.sweep_store().await,
                 SweepScope::Orders => run.sweep_ordered().await,
@@ -221,6 +233,7 @@ struct Run<'a> {
     objects: &'a Objects,
     catalog: &'a Catalog,
     image: &'a (dyn Fn() -> Arc<Image> + Sync),
+    scope: SweepScope,
     /// The deletions that have not succeeded yet.
     batch: Vec<Deletion>,
     result: Sweep,
@@ -388,19 +401,28 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// A file that is new since the last listing may belong to a write that is under way.
+    /// A file that few sweeps have seen may belong to a write that is under way.
     async fn delete_temporary(
         &mut self,
         topic_partition: TopicPartition,
         files: Vec<String>,
     ) -> Result<(), String> {
         let earlier = self.sweeper.temporary.remove(&topic_partition).unwrap_or_default();
-        let (old, new): (Vec<_>, Vec<_>) = files.into_iter().partition(|it| earlier.contains(it));
+        let weight = match self.scope {
+            SweepScope::All => SIGHTINGS_MIN / 2,
+            SweepScope::Orders => 1,
+        };
+        let seen = files.into_iter().map(|file| {
+            let sightings = earlier.get(&file).copied().unwrap_or(0) + weight;
+            (file, sightings)
+        });
+        let (old, new): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            seen.partition(|(_, sightings)| *sightings >= SIGHTINGS_MIN);
         if !new.is_empty() {
             self.sweeper.examined.remove(&topic_partition);
             self.sweeper.temporary.insert(topic_partition, new);
         }
-        for file in old {
+        for file in old.into_keys() {
             let key = format!("{}/{file}", partition_folder(topic_partition));
             self.delete(Deletion { key, partition: Some(topic_partition) }).await?;
         }

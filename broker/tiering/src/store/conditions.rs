@@ -2,6 +2,7 @@
 //! ignore them in silence.
 
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU32, Ordering};
 
 use bytes::Bytes;
 use thalweg_safeguards::MutexExt;
@@ -12,17 +13,24 @@ use super::interface::{Condition, ObjectRange, Store};
 /// The beginning of the names of the test's objects, which lie at the top of the store.
 const TEST_NAME: &str = "test-of-conditional-writes";
 
+/// A negative result holds for so many writes, because passing errors may have caused it.
+const WRITES_PER_TEST: u32 = 100;
+
 /// The result of the last test of one store.
 #[derive(Debug, Default)]
 pub(crate) struct ConditionSupport {
     is_supported: Mutex<Option<bool>>,
+    writes: AtomicU32,
     /// Held during a test, so that concurrent writers share it.
     testing: tokio::sync::Mutex<()>,
 }
 
 impl ConditionSupport {
-    /// Tests the store at the first call.
+    /// Tests the store at the first call, and now and then until it passes.
     pub(crate) async fn get(&self, store: &dyn Store) -> Result<bool, StoreError> {
+        if self.writes.fetch_add(1, Ordering::Relaxed).is_multiple_of(WRITES_PER_TEST) {
+            return self.renew(store).await;
+        }
         self.test_unless(store, |known| known.is_some()).await
     }
 
@@ -59,9 +67,19 @@ async fn test(store: &dyn Store) -> Result<bool, StoreError> {
     if result.as_ref().is_err_and(is_refusal) {
         // The conditions are the cause only if the store takes a plain write. That needs another
         // name, because a bucket may forbid replacing objects.
+        let may_pass = result.as_ref().is_err_and(StoreError::is_transient);
         drop(store.delete(&key).await);
         key = new_key();
         result = store.put(&key, content(0), Condition::Always).await.map(|_| false);
+        if may_pass && result.is_ok() {
+            // The store may just have recovered.
+            drop(store.delete(&key).await);
+            key = new_key();
+            result = match honours_conditions(store, &key).await {
+                Err(error) if is_refusal(&error) => Ok(false),
+                repeated => repeated,
+            };
+        }
     }
     if result.is_ok() {
         // A store that refuses deletions keeps a few bytes.

@@ -11,6 +11,7 @@ use thalweg_safeguards::defects::{Defect, plant};
 use thalweg_storage::object::{BuiltObject, ObjectRequest, Thinning, WholeObject};
 
 use super::fixture::{Fixture, next_good, now, read_from};
+use crate::store::ConditionSupport;
 use crate::{Condition, Depth, Objects, RemoteError, SimConditions, SimFaults, StoreErrorKind};
 
 /// One object with 20 offsets, in batches of two records and blocks of two batches.
@@ -264,6 +265,17 @@ fn store_without_conditions_takes_uploads() {
         assert_eq!(now(writer.has_conditional_writes()), Ok(true));
         assert_eq!(fixture.store.keys().len(), 2, "the tests leave nothing behind");
     }
+}
+
+#[test]
+fn writes_repeat_a_failed_test_of_conditions() {
+    let fixture = Fixture::new();
+    let support = ConditionSupport::default();
+    fixture.store.set_conditions(SimConditions::Rejected);
+    assert_eq!(now(support.get(&fixture.store)), Ok(false));
+    fixture.store.set_conditions(SimConditions::Honoured);
+    assert_eq!(now(support.get(&fixture.store)), Ok(false));
+    assert!((0..100).any(|_| now(support.get(&fixture.store)) == Ok(true)));
 }
 
 #[test]
