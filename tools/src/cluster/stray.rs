@@ -2,6 +2,7 @@
 //! the cluster does not know, truncated ends of logs, and damaged journals.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
@@ -110,8 +111,8 @@ impl StrayArgs {
         }
         show(&strays, &answered, console)?;
         let topics = if strays.is_empty() { Vec::new() } else { admin.list_topics().await? };
-        let again =
-            strays.iter().filter(|(_, stray)| !stray.removed && exists(&topics, stray)).count();
+        let folders = strays.iter().filter(|(_, stray)| !stray.removed && !is_cut_file(stray));
+        let again = folders.filter(|(_, stray)| exists(&topics, stray)).count();
         if again > 0 {
             console.note(&format!(
                 "{again} of these partitions exist. A folder that a move or a rebuild has left is an older copy of its \
@@ -123,9 +124,13 @@ impl StrayArgs {
         }
         match strays.iter().filter(|(_, it)| it.error.is_some()).count() {
             0 => Ok(()),
-            failed => Err(Failure::failed(format!("{failed} folders were not removed"))),
+            failed => Err(Failure::failed(format!("{failed} folders or files were not removed"))),
         }
     }
+}
+
+fn is_cut_file(stray: &StrayReplica) -> bool {
+    Path::new(&stray.path).extension().is_some_and(|extension| extension == "cut")
 }
 
 /// Whether the partition of a folder exists.
