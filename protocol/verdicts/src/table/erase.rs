@@ -10,7 +10,8 @@ pub const EXCLUDE: &str = "--exclude";
 
 codes! {
     /// The condition may be wider than it was meant. On a terminal, the command asks a second
-    /// question instead. The size of a topic is its number of offsets.
+    /// question instead. The size of a topic is its number of offsets, or of records if it is
+    /// compacted.
     LARGE_SHARE = "large-share", Lost, RefuseUnlessAccepted,
         "topic {topic} would lose {records}, which is more than a tenth of its {offsets}",
         "; look at them with `thalweg find`",
@@ -54,7 +55,7 @@ codes! {
     /// The erasure finishes without the command. Until then, the records may still be read.
     OPEN_ORDER = "open-order", Unknown, Report,
         "the erasure of {subjects} waits for {copies}",
-        "; the brokers go on, and the same command checks again";
+        "; the brokers go on, and the same command waits for them again";
 
     /// The broker may have had a replica earlier.
     SILENT_BROKER = "silent-broker", Unknown, Report,
@@ -77,7 +78,9 @@ codes! {
 
     IN_TRASH = "in-trash", Unknown, Report,
         "the trash has a deleted topic {topic}, which was not searched",
-        "; purge it with `thalweg trash purge {topic}`, or restore it and erase there";
+        "; restore it and erase there, or purge it with `thalweg trash purge {topic}`. The objects \
+         of a tiered topic then stay in the store for up to twice tiering.sweep_delay_ms, even if \
+         this command says `complete`";
 
     UNCHECKED = "unchecked", Unknown, Report,
         "{subjects} could not be checked: {cause}", "; repeat the command";

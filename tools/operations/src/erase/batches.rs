@@ -55,6 +55,35 @@ impl WantedRecords {
     }
 }
 
+/// Counts the records of a topic until there are `enough`. A failed read ends the count of its
+/// partition, so the result may be too low.
+pub(super) async fn count_records(admin: &Admin, topic: &DescribedTopic, enough: u64) -> u64 {
+    let mut counted = 0;
+    for described in &topic.partitions {
+        let mut position = BatchPosition {
+            topic: topic.id,
+            partition: described.partition,
+            offset: described.log_start,
+            last_epoch: LeaderEpoch::UNCHECKED,
+        };
+        while counted < enough && position.offset < described.high_watermark {
+            let read = admin.read_batches(&topic.name, position, READ_BYTES).await;
+            let Ok(StoredBatches::Read(batches)) = read else { break };
+            let start = position.offset;
+            for batch in BatchReader::new(batches).map_while(Result::ok) {
+                if !batch.header.attributes.is_control() {
+                    counted += u64::from(batch.header.record_count.unsigned_abs());
+                }
+                position.offset = batch.header.next_offset();
+            }
+            if position.offset <= start {
+                break;
+            }
+        }
+    }
+    counted
+}
+
 impl LocatedRecords {
     pub(super) async fn read(
         admin: &Admin,

@@ -1,6 +1,7 @@
 //! Searches a topic for the records to erase, and keeps only what identifies them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_client::{Client, Isolation, Offset, PartitionIndex, RecordRef};
@@ -8,6 +9,19 @@ use thalweg_client::{Client, Isolation, Offset, PartitionIndex, RecordRef};
 use crate::find::{FindProgress, FindRequest, FindSummary, Finder, Hit};
 use crate::read::selection::borrowed;
 use crate::{Failure, Fingerprint};
+
+/// The sample of keys reads the oldest records, which may be in the store.
+const SAMPLE_TIME_MAX: Duration = Duration::from_mins(1);
+
+/// The result of the search in one topic.
+#[derive(Default)]
+pub(super) struct TopicMatches {
+    pub(super) partitions: BTreeMap<PartitionIndex, PartitionMatches>,
+    /// `None` for positions.
+    pub(super) summary: Option<FindSummary>,
+    /// Whether it is unknown if the keys have a schema.
+    pub(super) has_failed_sample: bool,
+}
 
 /// The hits in one partition.
 #[derive(Debug, Default)]
@@ -59,7 +73,7 @@ pub(super) async fn search(
     topic: &str,
     conditions: &FindRequest,
     on_progress: &(dyn Fn(&str, FindProgress) + Sync),
-) -> Result<(BTreeMap<PartitionIndex, PartitionMatches>, FindSummary), Failure> {
+) -> Result<TopicMatches, Failure> {
     let request = FindRequest {
         topic: topic.to_owned(),
         hits_max: u64::MAX,
@@ -69,7 +83,7 @@ pub(super) async fn search(
         with_groups: false,
         ..conditions.clone()
     };
-    let mut finder = Finder::start(client, &request).await?;
+    let mut finder = Finder::start_with_sample_time(client, &request, SAMPLE_TIME_MAX).await?;
     let mut found = BTreeMap::<_, PartitionMatches>::new();
     while let Some(hits) = finder.next().await? {
         for Hit { record, .. } in &hits {
@@ -78,5 +92,9 @@ pub(super) async fn search(
         }
         on_progress(topic, finder.progress());
     }
-    Ok((found, finder.summary()))
+    Ok(TopicMatches {
+        partitions: found,
+        summary: Some(finder.summary()),
+        has_failed_sample: finder.has_failed_sample(),
+    })
 }

@@ -1,8 +1,8 @@
 //! Takes one partition from its plan to its order.
 //!
 //! ```text
-//! Tombstones -> Compacting   only in a compacted topic: the tombstones are acknowledged
-//! Compacting -> Ordering     each replica has compacted up to them
+//! Tombstones -> Compacting   only in a compacted topic: any tombstones are acknowledged
+//! Compacting -> Ordering     each replica has compacted the last record of each key
 //! Ordering   -> Ordered      the leader has accepted all ranges
 //! any        -> Refused      another attempt would fail in the same way
 //! ```
@@ -13,7 +13,7 @@
 use std::collections::BTreeMap;
 
 use thalweg_client::{Admin, AdminError, BrokerId, Client, Offset, OffsetQuery, Record, SendError};
-use thalweg_protocol::native::ERASED_RANGES_MAX;
+use thalweg_protocol::native::{DescribedPartition, ERASED_RANGES_MAX};
 use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Finding, Subject};
 
@@ -121,7 +121,19 @@ impl<'a> PartitionProgress<'a> {
         let Self { topic, planned, .. } = *self;
         let admin = client.admin();
         match &mut self.stage {
+            ErasureStage::Tombstones if planned.tombstones.is_empty() || topic.is_mirror => {
+                let end = highest_cleaned_end(&admin, topic, planned).await?.max(planned.hits_end);
+                Ok(ErasureStage::Compacting { end, runs: BTreeMap::new() })
+            }
             ErasureStage::Tombstones => {
+                // No key is deleted for a user who may not finish. Only a request shows the right
+                // to compact.
+                admin.validate_erasure(&topic.name, topic.id, planned.partition, &[]).await?;
+                let described = describe(&admin, topic, planned).await?;
+                let broker = described.isr.first().copied();
+                let broker =
+                    broker.ok_or_else(|| StageError::Later("no replica is in sync".to_owned()))?;
+                admin.compact_replica(topic.id, planned.partition, broker).await?;
                 let written = write_tombstones(client, topic, planned).await;
                 written.map_err(|error| StageError::Refused(format!("no tombstone: {error}")))?;
                 let end = admin.list_offset(&topic.name, planned.partition, OffsetQuery::Latest);
@@ -129,6 +141,12 @@ impl<'a> PartitionProgress<'a> {
             }
             ErasureStage::Compacting { end, runs } => {
                 compact(&admin, topic, planned, *end, runs).await?;
+                if topic.is_mirror && !planned.tombstones.is_empty() {
+                    // The copied tombstone may be aborted, or may not have arrived.
+                    let cause = "a mirror takes no tombstone, so only another search shows whether \
+                                 those of its source have removed the values";
+                    return Err(StageError::Refused(cause.to_owned()));
+                }
                 Ok(ErasureStage::Ordering { sent_requests: 0 })
             }
             ErasureStage::Ordering { sent_requests } => {
@@ -153,9 +171,6 @@ async fn write_tombstones(
     topic: &PlannedTopic,
     planned: &PlannedPartition,
 ) -> Result<(), SendError> {
-    if planned.tombstones.is_empty() {
-        return Ok(());
-    }
     let producer = client.producer().build().await?;
     let mut receipts = Vec::new();
     for key in &planned.tombstones {
@@ -168,6 +183,36 @@ async fn write_tombstones(
     Ok(())
 }
 
+/// The partition as it is now: a move may have added a replica.
+async fn describe(
+    admin: &Admin,
+    topic: &PlannedTopic,
+    planned: &PlannedPartition,
+) -> Result<DescribedPartition, StageError> {
+    let described = admin.describe_topic_metadata(&topic.name).await?;
+    let described = described.partitions.into_iter().find(|it| it.partition == planned.partition);
+    described.ok_or_else(|| StageError::Refused("it is gone".to_owned()))
+}
+
+/// A value that the search has missed, because only a follower still has it, was replaced by a
+/// record below this offset.
+async fn highest_cleaned_end(
+    admin: &Admin,
+    topic: &PlannedTopic,
+    planned: &PlannedPartition,
+) -> Result<Offset, StageError> {
+    let described = describe(admin, topic, planned).await?;
+    let mut end = Offset::ZERO;
+    for broker in described.replicas {
+        if !described.isr.contains(&broker) {
+            return Err(StageError::Later(format!("broker {broker} is not in sync")));
+        }
+        let status = admin.replica_compaction_status(topic.id, planned.partition, broker).await?;
+        end = end.max(status.cleaned_end);
+    }
+    Ok(end)
+}
+
 /// Succeeds if all replicas have compacted up to `end`, and otherwise requests the missing runs.
 async fn compact(
     admin: &Admin,
@@ -176,10 +221,7 @@ async fn compact(
     end: Offset,
     runs: &mut BTreeMap<BrokerId, (Offset, u32)>,
 ) -> Result<(), StageError> {
-    // A move may have added a replica.
-    let described = admin.describe_topic_metadata(&topic.name).await?;
-    let described = described.partitions.into_iter().find(|it| it.partition == planned.partition);
-    let described = described.ok_or_else(|| StageError::Refused("it is gone".to_owned()))?;
+    let described = describe(admin, topic, planned).await?;
     let mut result = Ok(());
     for broker in described.replicas {
         if !described.isr.contains(&broker) {

@@ -15,13 +15,13 @@ use thalweg_protocol::native::ERASED_RANGES_MAX;
 use thalweg_units::timestamp;
 use thalweg_verdicts::Verdict;
 
-use super::batches::{LocatedRecords, WantedRecords};
+use super::batches::{LocatedRecords, WantedRecords, count_records};
 use super::elsewhere;
-use super::matches::{self, PartitionMatches};
+use super::matches::{self, PartitionMatches, TopicMatches};
 use super::request::{ChosenRecords, ErasureRequest, PositionRange};
-use super::verdict::{self, TopicFacts};
+use super::verdict::{self, LARGE_SHARE_DIVISOR, TopicFacts};
 use crate::clock::wall_clock;
-use crate::find::{FindProgress, FindSummary};
+use crate::find::FindProgress;
 use crate::values::count;
 use crate::{Failure, Fingerprint, Preview};
 
@@ -47,6 +47,8 @@ pub(super) struct PlannedTopic {
     pub(super) id: TopicId,
     /// Whether tombstones and compaction remove the records, instead of an order with ranges.
     pub(super) is_compacted: bool,
+    /// A mirror takes no tombstones.
+    pub(super) is_mirror: bool,
     /// The partitions in which there is something to do.
     pub(super) partitions: Vec<PlannedPartition>,
 }
@@ -62,14 +64,8 @@ pub(super) struct PlannedPartition {
     pub(super) ranges: Vec<ErasureRange>,
     /// The keys that need a tombstone.
     pub(super) tombstones: Vec<Bytes>,
-}
-
-/// The result of the search in one topic.
-#[derive(Default)]
-struct TopicMatches {
-    partitions: BTreeMap<PartitionIndex, PartitionMatches>,
-    /// `None` for positions.
-    summary: Option<FindSummary>,
+    /// In a compacted topic, the offset after the last hit, or zero.
+    pub(super) hits_end: Offset,
 }
 
 impl ErasurePlan {
@@ -94,11 +90,17 @@ impl ErasurePlan {
             };
             let names = request.topics.names(&admin).await?;
             for name in &names {
-                let mut found = TopicMatches::default();
-                if let ChosenRecords::Matching(conditions) = &request.records {
-                    let searched = matches::search(client, name, conditions, on_progress).await?;
-                    plan.hints.clone_from(&searched.1.hints);
-                    found = TopicMatches { partitions: searched.0, summary: Some(searched.1) };
+                let found = match &request.records {
+                    ChosenRecords::Matching(conditions) => {
+                        matches::search(client, name, conditions, on_progress).await?
+                    }
+                    ChosenRecords::At(_) => TopicMatches::default(),
+                };
+                if let Some(summary) = &found.summary {
+                    plan.hints.clone_from(&summary.hints);
+                }
+                if found.has_failed_sample && !request.has_no_schemas {
+                    plan.verdict.add(verdict::of_failed_sample(name));
                 }
                 // After the search, so that the log starts cover all that it has missed.
                 let described = admin.describe_topic(name).await?;
@@ -128,9 +130,16 @@ impl ErasurePlan {
             let wanted = wanted_records(described, &request.records, found.partitions)?;
             self.by_ranges(admin, described, &wanted).await
         };
+        let records: u64 = partitions.iter().map(|it| it.records).sum();
+        let counted_records = if is_compacted {
+            Some(count_records(admin, described, records.saturating_mul(LARGE_SHARE_DIVISOR)).await)
+        } else {
+            None
+        };
         let facts = TopicFacts {
             name: described.name.clone(),
-            records: partitions.iter().map(|it| it.records).sum(),
+            records,
+            counted_records,
             offsets: described.partitions.iter().map(offsets_of).sum(),
             needs_keys: is_compacted
                 && match &request.records {
@@ -149,7 +158,14 @@ impl ErasurePlan {
         }
         self.verdict.extend(facts.verdict());
         let TopicFacts { name, .. } = facts;
-        self.topics.push(PlannedTopic { name, id: described.id, is_compacted, partitions });
+        let is_mirror = config.is_mirror();
+        self.topics.push(PlannedTopic {
+            name,
+            id: described.id,
+            is_compacted,
+            is_mirror,
+            partitions,
+        });
         Ok(())
     }
 
@@ -248,6 +264,7 @@ impl PlannedPartition {
             positions: Vec::new(),
             ranges: Vec::new(),
             tombstones: Vec::new(),
+            hits_end: Offset::ZERO,
         }
     }
 
@@ -290,6 +307,8 @@ fn by_tombstones(
             let keys = keys.filter(|(_, it)| it.needs_tombstone(described.may_have_markers));
             planned.tombstones = keys.map(|(key, _)| key.clone()).collect();
             planned.records = matches.values;
+            planned.hits_end =
+                matches.records.last_key_value().map_or(Offset::ZERO, |(last, _)| last.next());
         }
         planned
     };
@@ -329,7 +348,7 @@ fn wanted_records(
 }
 
 /// The answer of one leader holds for its whole topic. A leader that does not answer refuses
-/// nothing.
+/// nothing here, and is asked again before any change.
 async fn refusal(
     admin: &Admin,
     topic: &DescribedTopic,

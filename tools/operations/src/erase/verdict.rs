@@ -12,6 +12,9 @@ use crate::find::FindSummary;
 use crate::read::{Gap, Reason};
 use crate::values::{self, count, printable};
 
+/// More than a tenth of a topic needs a second consent.
+pub(super) const LARGE_SHARE_DIVISOR: u64 = 10;
+
 /// The search in one topic, and its leader's answer to a trial of the order.
 #[derive(Debug, Default)]
 pub(super) struct TopicFacts {
@@ -20,6 +23,9 @@ pub(super) struct TopicFacts {
     pub(super) records: u64,
     /// The size of the topic.
     pub(super) offsets: u64,
+    /// The size of a compacted topic, which may have far fewer records than offsets. The count
+    /// stops once the share of the records to erase is small.
+    pub(super) counted_records: Option<u64>,
     /// Whether the topic is compacted, and its records were not chosen by whole keys.
     pub(super) needs_keys: bool,
     /// The least time for which tombstones keep the keys, if they do.
@@ -45,10 +51,12 @@ impl TopicFacts {
             };
             verdict.add(finding(code).with("cause", cause));
         }
-        if self.records.saturating_mul(10) > self.offsets {
+        let (size, unit) =
+            self.counted_records.map_or((self.offsets, "offset"), |it| (it, "record"));
+        if self.records.saturating_mul(LARGE_SHARE_DIVISOR) > size {
             let finding =
                 finding(erase::LARGE_SHARE).with("records", count(self.records, "record"));
-            verdict.add(finding.with("offsets", count(self.offsets, "offset")));
+            verdict.add(finding.with("offsets", count(size, unit)));
         }
         if let Some(search) = &self.search {
             self.judge_search(search, &mut verdict);
@@ -81,6 +89,12 @@ impl TopicFacts {
 
 pub(super) fn about_topic(code: &'static Code, topic: &str) -> Finding {
     Finding::new(code, Subject::Topic(topic.to_owned())).with("topic", topic)
+}
+
+pub(super) fn of_failed_sample(topic: &str) -> Finding {
+    let subject = Subject::Other(format!("the keys of topic {topic}"));
+    let cause = "their sample could not be read, so they may have a schema";
+    Finding::new(erase::UNCHECKED, subject).with("cause", cause)
 }
 
 pub(super) fn partition_subject(topic: &str, partition: PartitionIndex) -> Subject {
@@ -172,6 +186,8 @@ mod tests {
     fn more_than_a_tenth_needs_a_second_consent() {
         assert_eq!(topic(10).verdict(), Verdict::default());
         assert_eq!(topic(11).verdict().codes(), [erase::LARGE_SHARE]);
+        let compacted = TopicFacts { counted_records: Some(19), ..topic(2) };
+        assert_eq!(compacted.verdict().codes(), [erase::LARGE_SHARE]);
     }
 
     #[test]

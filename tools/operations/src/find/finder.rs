@@ -13,6 +13,7 @@
 //! warns that hits may be missing.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use thalweg_client::{
@@ -31,6 +32,8 @@ use crate::{Failure, values};
 /// The reason why records with a schema were not compared.
 const NO_REGISTRY: &str = "keys or values seem to have a schema, and only their bytes were compared; name their registry \
     with `--schema-registry URL`, or in the broker's `schema_registry.url` for its HTTP API and console";
+
+const SAMPLE_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// A matching record.
 #[derive(Debug)]
@@ -56,7 +59,8 @@ pub struct Finder {
     request: FindRequest,
     /// The sample of keys that runs beside a search by key without a registry.
     sample: JoinSet<Option<bool>>,
-    has_framed_keys: bool,
+    /// `None` once that sample has failed.
+    has_framed_keys: Option<bool>,
 }
 
 impl Finder {
@@ -65,6 +69,15 @@ impl Finder {
         client: &'a Client,
         request: &'a FindRequest,
     ) -> BoxFuture<'a, Result<Self, Failure>> {
+        Self::start_with_sample_time(client, request, SAMPLE_TIME_MAX)
+    }
+
+    /// Like [`Self::start`], with another time limit for the sample of keys.
+    pub(crate) fn start_with_sample_time<'a>(
+        client: &'a Client,
+        request: &'a FindRequest,
+        sample_time: Duration,
+    ) -> BoxFuture<'a, Result<Self, Failure>> {
         Box::pin(async move {
             let topic = TopicName::new(&request.topic).map_err(ConfigError::from)?;
             let mut filter = request.filter();
@@ -72,7 +85,8 @@ impl Finder {
             let search = match decoding.clone() {
                 Some(decoding) => {
                     let may_be_framed = request.has_key_texts()
-                        && has_framed_keys(client.clone(), request.clone()).await != Some(false);
+                        && has_framed_keys(client.clone(), request.clone(), sample_time).await
+                            != Some(false);
                     // The key index knows only stored bytes, and would miss framed keys. So the
                     // brokers scan for the text, and `decoding` compares the whole key.
                     if let Some(text) = request.key_text().filter(|_| may_be_framed) {
@@ -88,7 +102,7 @@ impl Finder {
             };
             let mut sample = JoinSet::new();
             if decoding.is_none() && request.has_key_texts() {
-                sample.spawn(has_framed_keys(client.clone(), request.clone()));
+                sample.spawn(has_framed_keys(client.clone(), request.clone(), sample_time));
             }
             Ok(Self {
                 topic,
@@ -99,7 +113,7 @@ impl Finder {
                 held: Vec::new(),
                 request: request.clone(),
                 sample,
-                has_framed_keys: false,
+                has_framed_keys: Some(false),
             })
         })
     }
@@ -137,10 +151,15 @@ impl Finder {
     /// the same way.
     async fn finish_sample(&mut self) {
         if self.search.cursor().is_none()
-            && let Some(Ok(Some(true))) = self.sample.join_next().await
+            && let Some(sampled) = self.sample.join_next().await
         {
-            self.has_framed_keys = true;
+            self.has_framed_keys = sampled.ok().flatten();
         }
+    }
+
+    /// Whether the search may have missed keys with a schema, although its summary does not say so.
+    pub(crate) const fn has_failed_sample(&self) -> bool {
+        self.has_framed_keys.is_none()
     }
 
     /// The hits that a cancelled [`Self::next`] has left. A search that is given up must return
@@ -213,7 +232,11 @@ impl Finder {
         let Undecoded { count, first_error } = match &self.decoding {
             Some(decoding) => decoding.undecoded().clone(),
             None => Undecoded {
-                count: self.search.progress().undecoded.max(self.has_framed_keys.into()),
+                count: self
+                    .search
+                    .progress()
+                    .undecoded
+                    .max(u64::from(self.has_framed_keys == Some(true))),
                 first_error: None,
             },
         };

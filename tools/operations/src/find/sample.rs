@@ -22,10 +22,13 @@ const OFFSETS: i64 = 16;
 const PARTITIONS_MAX: usize = 8;
 
 const FETCH_BYTES_MAX: usize = 64 * 1024;
-const TIME_MAX: Duration = Duration::from_secs(5);
 
-/// `None` if the sample has failed.
-pub(super) async fn has_framed_keys(client: Client, request: FindRequest) -> Option<bool> {
+/// `None` if the sample has failed, or has taken longer than `time_max`.
+pub(super) async fn has_framed_keys(
+    client: Client,
+    request: FindRequest,
+    time_max: Duration,
+) -> Option<bool> {
     let request = ReadRequest {
         partition: request.partition,
         start: Start::At(request.from),
@@ -34,12 +37,15 @@ pub(super) async fn has_framed_keys(client: Client, request: FindRequest) -> Opt
         prefetch_bytes_max: Some(FETCH_BYTES_MAX),
         ..ReadRequest::new(&request.topic)
     };
-    timeout(TIME_MAX, sample(&client, &request)).await.ok()?.ok()
+    timeout(time_max, sample(&client, &request)).await.ok()?.ok()
 }
 
 async fn sample(client: &Client, request: &ReadRequest) -> Result<bool, Failure> {
     let length = |range: &PartitionRange| range.offsets.end.since(range.offsets.start);
     let mut newest = request.ranges(client).await?;
+    if newest.iter().all(|range| length(range) <= 0) {
+        return Ok(false);
+    }
     sort_by_key(&mut newest, |range| Reverse(length(range)));
     newest.truncate(PARTITIONS_MAX);
     let mut oldest = newest.clone();

@@ -132,6 +132,43 @@ fn compaction_that_is_held_back_is_incomplete() {
 }
 
 #[test]
+fn absent_key_does_not_wait_for_young_records() {
+    let site = ErasureSite::start();
+    site.create("profiles", "-c cleanup.policy=compact -c min.compaction.lag.ms=1h");
+    assert_codes(&site.erase("profiles --key nobody"), &[]);
+    assert!(site.missing("profiles").is_empty());
+}
+
+#[test]
+fn share_of_a_compacted_topic_is_counted_in_records() {
+    let site = ErasureSite::start();
+    site.run("topic create profiles -p 1 -c cleanup.policy=compact").good();
+    site.run_with("produce profiles --key anna", &"value\n".repeat(30)).good();
+    site.run("topic compact profiles").good();
+    let refused = site.run("erase profiles --key anna --yes --output json");
+    let refused = refused.failed(1, &["nothing was erased"]);
+    assert_eq!(refused.refusal_codes(), [erase::LARGE_SHARE.name]);
+}
+
+#[test]
+fn failed_sample_of_keys_is_reported() {
+    let mut site = ErasureSite::start();
+    site.create("orders", "");
+    site.run_with("produce orders --key last", "intact\n").good();
+    assert_eq!(site.broker.stop(), 0);
+    let mut files = site.traces("data").into_iter();
+    let segment = files.find(|path| path.extension().is_some_and(|it| it == "log")).unwrap();
+    let mut bytes = std::fs::read(&segment).unwrap();
+    // This lies among the records of the first batch.
+    bytes[100] ^= 1;
+    std::fs::write(&segment, bytes).unwrap();
+    site.broker = site.broker.restart();
+    let report = site.run("erase orders --key nobody --dry-run --output json").json();
+    let codes = report["codes"].as_array().unwrap();
+    assert!(codes.contains(&json!(erase::UNCHECKED.name)), "{report:#}");
+}
+
+#[test]
 fn bytes_of_deleted_records_are_erased_too() {
     let site = ErasureSite::start();
     site.create("orders", "");
