@@ -198,6 +198,9 @@ where
             {
                 result = producer.retry_commit().await.map(|()| true);
             }
+            if matches!(result, Ok(true)) {
+                self.runner.forget_committed_failures();
+            }
             for slot in 0..consumer.slot_count() {
                 self.runner.cancel(slot);
             }
@@ -310,7 +313,7 @@ where
                 self.end_reading();
             }
             Some(Ok(Event::Group(_))) => {}
-            Some(Err(error)) if error.is_temporary() => {
+            Some(Err(error @ ConsumeError::Unreachable { .. })) => {
                 tracing::warn!(%error, "cannot read; retrying");
             }
             Some(Err(error)) => {

@@ -77,9 +77,39 @@ async fn stream_commits_the_records_that_are_marked() {
 }
 
 #[tokio::test]
+async fn stream_still_commits_after_a_commit_ahead() {
+    let (cluster, client) = cluster(1, 1, 5).await;
+    let consumer = subscribed(&client).build().await.unwrap();
+    let committer = consumer.committer();
+    let mut records = consumer.map(Result::unwrap);
+    committer.begin(&within(records.next()).await.unwrap()).finish();
+    within(committer.commit_offsets([CommitOffset::new("events", 0, 3)])).await.unwrap();
+    for _ in 1..5 {
+        committer.begin(&within(records.next()).await.unwrap()).finish();
+    }
+    until("committing", || committed(&cluster) == [5]).await;
+}
+
+#[tokio::test]
+async fn lag_shows_the_unmarked_record_of_a_stream() {
+    let (_cluster, client) = cluster(1, 1, 5).await;
+    let consumer = subscribed(&client).build().await.unwrap();
+    let committer = consumer.committer();
+    let metrics = consumer.metrics();
+    let mut chunks = consumer.map(Result::unwrap).chunks(5);
+    let records = within(chunks.next()).await.unwrap();
+    for index in [0, 2, 3, 4] {
+        committer.begin(&records[index]).finish();
+    }
+    until("the lag", || metrics.lag()[0].records == Some(4)).await;
+}
+
+#[tokio::test]
 async fn every_commit_stops_at_open_work() {
     let (cluster, client) = cluster(1, 1, 6).await;
-    let mut consumer = subscribed(&client).build().await.unwrap();
+    // This task holds the work, so `close` waits for its whole timeout.
+    let builder = subscribed(&client).close_timeout(Duration::from_secs(2));
+    let mut consumer = builder.build().await.unwrap();
     read(&mut consumer, 2).await;
     let _open = begin(&mut consumer, 1).await;
     let later = read(&mut consumer, 3).await;
@@ -87,6 +117,21 @@ async fn every_commit_stops_at_open_work() {
     within(consumer.commit()).await.unwrap();
     within(consumer.close()).await.unwrap();
     assert_eq!(committed(&cluster), [2]);
+}
+
+#[tokio::test]
+async fn close_waits_for_open_work_and_commits_it() {
+    let (cluster, client) = cluster(1, 1, 3).await;
+    let builder = subscribed(&client).close_timeout(Duration::from_hours(1));
+    let mut consumer = builder.build().await.unwrap();
+    let works = begin(&mut consumer, 3).await;
+    let mut closing = Box::pin(consumer.close());
+    let early = tokio::time::timeout(Duration::from_millis(200), &mut closing).await;
+    assert!(early.is_err(), "{early:?}");
+    assert_eq!(cluster.state().groups.members.len(), 1);
+    works.into_iter().for_each(Work::finish);
+    within(closing).await.unwrap();
+    assert_eq!(committed(&cluster), [3]);
 }
 
 #[tokio::test]
