@@ -1,7 +1,8 @@
 //! Fetching as clients do it: from any offset, in every version, beside other requests on one
 //! connection.
 
-use thalweg_client::{ErasureRange, Record};
+use thalweg_client::Record;
+use thalweg_client::admin::ErasureRange;
 use thalweg_harness::until_async;
 use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::kafka::ErrorCode;

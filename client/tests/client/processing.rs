@@ -124,7 +124,7 @@ async fn slow_key_delays_no_other_and_its_memory_is_bounded() {
         until("all records", || committed(&cluster) == [4000, 50]).await;
         stop.cancel();
     };
-    within(async { tokio::join!(run, steps) }).await.0.unwrap();
+    within(Box::pin(async { tokio::join!(run, steps) })).await.0.unwrap();
     assert_eq!(quick.get(), 2050);
     assert!(metrics.is_closed());
 }
@@ -190,7 +190,7 @@ async fn revocation_waits_for_the_running_handlers() {
         assert_eq!(second.lag()[0].position.get(), 1);
         stop.cancel();
     };
-    within(async { tokio::join!(run, steps) }).await.0.unwrap();
+    within(Box::pin(async { tokio::join!(run, steps) })).await.0.unwrap();
     assert_eq!(committed(&cluster), [1, 1]);
 }
 

@@ -322,7 +322,7 @@ fn erase_under(faults: &[ErasureFault], store: MarkedStore, images: Vec<MountedI
     trial.cluster.stop();
     for person in &persons {
         trial.assert_is_gone(*person);
-        assert_eq!(traces_below(&backup, &mark(*person)), [PathBuf::new(); 0]);
+        assert_eq!(traces_below(&backup, &mark(*person)), [] as [PathBuf; 0]);
     }
     let data = folder.path().join("restored");
     let restore = ["backup", "restore", "--without-tiering", create[2], "--data-dir"];

@@ -133,11 +133,7 @@ impl World {
 
     /// Orders the erasure of committed records, as the handler of their leader does. Returns whether
     /// the controller has accepted that.
-    pub fn order_erasure(
-        &mut self,
-        records: &[Record],
-        has_epochs: bool,
-    ) -> Result<bool, String> {
+    pub fn order_erasure(&mut self, records: &[Record], has_epochs: bool) -> Result<bool, String> {
         let partition = self.erasures.as_ref().unwrap().partition;
         let entry = self.invariants.image().partition(partition);
         let Some(index) = entry.filter(|it| it.leader.get() > 0).map(|it| index_of(it.leader))

@@ -71,10 +71,10 @@ fn failed_batches_are_resent_in_order() {
     let mut fixture = Fixture::with(4);
     assert_eq!(fixture.answered(1, AGAIN), []);
     assert_eq!(fixture.answered(2, ResponseForBatch::OutOfSequence), []);
-    assert_eq!(fixture.resend(), [], "0 and 3 are still in flight");
+    assert_eq!(fixture.resend(), [0; 0], "0 and 3 are still in flight");
     assert!(!fixture.inflight.can_admit());
     assert_eq!(fixture.answered(0, ResponseForBatch::Stored), [BatchEffect::Stored(0)]);
-    assert_eq!(fixture.resend(), [], "3 is still in flight");
+    assert_eq!(fixture.resend(), [0; 0], "3 is still in flight");
     assert_eq!(fixture.answered(3, ResponseForBatch::OutOfSequence), []);
     assert_eq!(fixture.resend(), [1]);
     assert_eq!(fixture.answered(1, ResponseForBatch::Stored), [BatchEffect::Stored(1)]);
@@ -87,7 +87,7 @@ fn batches_behind_refused_one_are_renumbered() {
     let mut fixture = Fixture::with(3);
     assert_eq!(fixture.answered(0, REFUSED), [failed(0, false)]);
     assert_eq!(fixture.answered(1, ResponseForBatch::OutOfSequence), []);
-    assert_eq!(fixture.resend(), []);
+    assert_eq!(fixture.resend(), [0; 0]);
     let requeued = [BatchEffect::Requeue(1), BatchEffect::Requeue(2)];
     assert_eq!(fixture.answered(2, UNCERTAIN), requeued, "2 cannot be stored without 0");
     assert!(fixture.inflight.needs_identity(), "no sequence is used twice in an epoch");
@@ -135,7 +135,7 @@ fn stored_batch_closes_gap_before_it() {
 fn forgotten_producer_starts_new_epoch() {
     let mut fixture = Fixture::with(2);
     assert_eq!(fixture.answered(0, ResponseForBatch::Unknown), []);
-    assert_eq!(fixture.resend(), [], "not under the old epoch");
+    assert_eq!(fixture.resend(), [0; 0], "not under the old epoch");
     let requeued = [BatchEffect::Requeue(0), BatchEffect::Requeue(1)];
     assert_eq!(fixture.answered(1, ResponseForBatch::Unknown), requeued);
     assert!(fixture.inflight.needs_identity());
@@ -148,7 +148,7 @@ fn too_large_batch_and_those_behind_are_requeued_in_order() {
     assert_eq!(fixture.answered(2, ResponseForBatch::OutOfSequence), []);
     assert!(!fixture.inflight.can_admit());
     assert_eq!(fixture.answered(0, ResponseForBatch::Stored), [BatchEffect::Stored(0)]);
-    assert_eq!(fixture.resend(), [], "not with the old sequences");
+    assert_eq!(fixture.resend(), [0; 0], "not with the old sequences");
     let requeued = [BatchEffect::Requeue(1), BatchEffect::Requeue(2), BatchEffect::Requeue(3)];
     assert_eq!(fixture.answered(3, ResponseForBatch::TooLarge), requeued);
     assert!(fixture.inflight.needs_identity());

@@ -79,7 +79,7 @@ impl WorkerBuilder {
             let driver = Driver::new(Arc::new(queue), member.clone(), options, sender, decisions);
             let metrics = driver.metrics();
             let driver = tokio::spawn(driver.run(membership, decided));
-            Ok(Worker { client, jobs, member, metrics, driver })
+            Ok(Worker { client, metrics, jobs, member, driver })
         })
     }
 }

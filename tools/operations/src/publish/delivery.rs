@@ -38,6 +38,7 @@ pub(super) struct BodyDelivery {
 
 /// Sends all records and waits for their outcomes. After a failure no further record is sent, so
 /// that a body does not wait for one delivery timeout after the other.
+#[expect(clippy::too_many_lines, reason = "one pass over the body, which shares its tallies")]
 pub(super) async fn deliver(
     producer: &Producer,
     producer_use: ProducerUse,
@@ -90,9 +91,8 @@ pub(super) async fn deliver(
             }
         }
     }
-    // A flush would wait for the records of other requests.
+    // A flush would wait for the records of other requests. The receipts contain its errors.
     if producer_use == ProducerUse::Alone {
-        // The receipts contain the errors.
         drop(producer.flush().await);
     }
     for (line, receipt) in waiting {

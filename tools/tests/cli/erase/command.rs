@@ -247,6 +247,6 @@ fn no_mark_stays_in_a_broker_its_store_or_its_backup() {
     site.broker = Broker::start_set(&site.path("data"), &settings, &[]);
     erase_completely(&|args| site.broker.run(args), &arguments.split(' ').collect::<Vec<_>>());
     site.run("backup create backup --drop-earlier").good();
-    assert_eq!(traces(&site, "."), [std::path::PathBuf::new(); 0]);
+    assert_eq!(traces(&site, "."), [] as [std::path::PathBuf; 0]);
     topics.check(&|args| site.broker.run(args), &[1]);
 }

@@ -40,7 +40,8 @@ pub(crate) fn workspace() -> PathBuf {
 }
 
 /// Folders with programs that are no members of the workspace.
-const OUTSIDE: [&str; 3] = ["benches/rust-client/", "tools/support/fuzz/", "tools/support/interop/"];
+const OUTSIDE: [&str; 3] =
+    ["benches/rust-client/", "tools/support/fuzz/", "tools/support/interop/"];
 
 /// The packages' Rust files.
 pub(crate) fn all() -> Vec<Source> {
