@@ -1,4 +1,4 @@
-//! What operators and their tools need: the arguments and results of [`Admin`]'s methods for
+//! The types for operators and their tools: the arguments and results of [`Admin`]'s methods for
 //! topics, offsets, groups, transactions, access and the cluster.
 
 mod access;

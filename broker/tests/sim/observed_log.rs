@@ -54,8 +54,8 @@ impl ObservedLog {
         *self = Self { start, counted_end, leader_state, ..Self::default() };
     }
 
-    /// Reads what has changed in the log since the last check. The `erased` records count as present
-    /// where the log has their offsets and leader epochs.
+    /// Reads what has changed in the log since the last check. The `erased` records count as
+    /// present where the log has their offsets and leader epochs.
     pub fn follow_log(
         &mut self,
         partition: &Partition,

@@ -86,7 +86,7 @@ pub struct AwaitedCopy {
 pub struct Leftover {
     /// The broker that has it.
     pub broker: BrokerId,
-    /// What it is.
+    /// The kind of leftover.
     pub kind: LeftoverKind,
     /// `None` if it may have records of any partition.
     pub partition: Option<(TopicId, PartitionIndex)>,
@@ -113,7 +113,8 @@ impl Admin {
     /// undone.** It needs the rights to read and to delete.
     ///
     /// Returns the order's number at once; the brokers go on by themselves. The records are gone
-    /// when [`PartitionErasure::ended`] has reached the number. A compacted topic accepts no ranges.
+    /// when [`PartitionErasure::ended`] has reached the number. A compacted topic accepts no
+    /// ranges.
     pub async fn erase_records(
         &self,
         topic: &str,

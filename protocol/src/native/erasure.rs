@@ -51,8 +51,8 @@ message! {
         pub number: u64,
     }
 
-    /// Asks a broker for the erasures in its metadata, and for the state of its own copies. It needs
-    /// the right to describe each topic.
+    /// Asks a broker for the erasures in its metadata, and for the state of its own copies. It
+    /// needs the right to describe each topic.
     pub struct DescribeErasuresRequest {
         /// The topics.
         pub topics: Vec<TopicId>,
@@ -80,7 +80,8 @@ message! {
         pub partition: PartitionIndex,
         /// The number of the last order that has ended, or 0.
         pub ended: u64,
-        /// The same among the orders with ranges. A copy of the log is outdated if this has changed.
+        /// The same among the orders with ranges. A copy of the log is outdated if this has
+        /// changed.
         pub ended_with_records: u64,
         /// The order that has not ended.
         pub order: Option<DescribedOrder>,
@@ -108,7 +109,7 @@ message! {
 
     /// A file or folder that may have erased records.
     pub struct DescribedLeftover {
-        /// What it is.
+        /// The kind of leftover.
         pub kind: LeftoverKind,
         /// The topic; all zeros if it may have records of any topic.
         pub topic: TopicId,

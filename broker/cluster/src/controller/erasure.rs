@@ -98,8 +98,9 @@ pub(crate) fn order_erasure(
     Ok((plan.into_records(), number))
 }
 
-/// Whether an open order serves a request for the `deleted` offsets alone, so that its confirmations
-/// may stay. In a compacted topic it never does: they may be older than the last compaction.
+/// Whether an open order serves a request for the `deleted` offsets alone, so that its
+/// confirmations may stay. In a compacted topic it never does: they may be older than the last
+/// compaction.
 fn already_covers(
     order: &ErasureOrder,
     topic: &Topic,

@@ -1,4 +1,4 @@
-//! What the parts of a broker tell each other about the erasures of one replica.
+//! The state of one replica's erasures, which the parts of a broker share.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,5 +1,5 @@
-//! Carries out the [orders](thalweg_cluster::ErasureOrder) of erasure on this broker's replicas, and
-//! confirms them.
+//! Carries out the [orders](thalweg_cluster::ErasureOrder) of erasure on this broker's replicas,
+//! and confirms them.
 //!
 //! A *round* takes each replica with an order as far as it can go, and ends after one rewrite.
 //! `eraser/check.rs` decides. Nothing is stored: after a restart the check begins again, and finds

@@ -10,8 +10,8 @@ use crate::journal::DAMAGED_JOURNAL_FOLDER;
 use crate::state::{FileKind, FileName, FolderName};
 
 impl LogDir {
-    /// A folder of the partition that is not set aside: a future log, a log, or a deleted log. Looks
-    /// in the order of their renames, so that no rename hides a folder.
+    /// A folder of the partition that is not set aside: a future log, a log, or a deleted log.
+    /// Looks in the order of their renames, so that no rename hides a folder.
     pub fn any_folder_of(&self, partition: TopicPartition) -> Option<PathBuf> {
         let names = [FolderName::future, FolderName::new, FolderName::deleted];
         let mut paths = names.into_iter().map(|name| self.path().join(name(partition).to_string()));

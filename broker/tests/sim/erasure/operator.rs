@@ -131,8 +131,8 @@ impl World {
         self.order_erasure(&records, has_epochs).map(drop)
     }
 
-    /// Orders the erasure of committed records, as the handler of their leader does. Returns whether
-    /// the controller has accepted that.
+    /// Orders the erasure of committed records, as the handler of their leader does. Returns
+    /// whether the controller has accepted that.
     pub fn order_erasure(&mut self, records: &[Record], has_epochs: bool) -> Result<bool, String> {
         let partition = self.erasures.as_ref().unwrap().partition;
         let entry = self.invariants.image().partition(partition);

@@ -24,7 +24,7 @@ const NEAR_OFFSETS: i64 = 1_000;
 pub(super) enum WantedRecords {
     /// Each offset with the fingerprint of the record that a search has found there.
     Hits(BTreeMap<Offset, Fingerprint>),
-    /// Whatever these offsets have. The ranges are sorted by their starts.
+    /// Any records at these offsets. The ranges are sorted by their starts.
     Positions(Vec<Range<Offset>>),
 }
 

@@ -12,7 +12,7 @@ use crate::clock::wall_clock;
 
 type PartitionStates = BTreeMap<(TopicId, PartitionIndex), PartitionState>;
 
-/// What is gone, and what remains. It has no condition, and no part of a record.
+/// A report of what is gone and what remains. It has no condition, and no part of a record.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct ErasureReport {
     pub result: ErasureResult,

@@ -138,7 +138,7 @@ fn compaction_that_is_held_back_is_incomplete() {
 fn absent_key_does_not_wait_for_young_records() {
     let site = ErasureSite::start();
     site.create("profiles", "-c cleanup.policy=compact -c min.compaction.lag.ms=1h");
-    assert_codes(&site.erase("profiles --key nobody"), &[]);
+    assert_codes(&site.erase("profiles --key nobody"), &[erase::UNTOUCHED]);
     assert!(site.missing("profiles").is_empty());
 }
 

@@ -56,14 +56,15 @@ impl Partition {
                 });
             }
         }
-        // Only a follower truncates. So if the epoch still holds, the table is that of this history.
+        // Only a follower truncates. So if the epoch still holds, the table is that of this
+        // history.
         self.check_leads(current)?;
         Ok((ranges, current))
     }
 
     /// Rewrites the segment with the offset `at` without the records that
-    /// [`set_erased`](thalweg_storage::LogReader::set_erased) names. Returns their number. Blocks on
-    /// the disk.
+    /// [`set_erased`](thalweg_storage::LogReader::set_erased) names. Returns their number. Blocks
+    /// on the disk.
     pub fn erase(&self, at: Offset, pace: &mut dyn FnMut(u64) -> bool) -> Result<u64, RepairError> {
         let with_log = |with: &mut dyn FnMut(&mut Log)| self.with_log(with);
         let erased = erase(&self.reader, &with_log, at, pace);

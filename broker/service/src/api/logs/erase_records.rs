@@ -1,8 +1,8 @@
 //! Orders all copies of a partition to remove records.
 //!
 //! The leader binds the offsets to leader epochs, and the controller decides by the settings in
-//! force. `replication/eraser.rs` carries the order out. The audit log gets only offsets: the broker
-//! never learns the condition that has selected them.
+//! force. `replication/eraser.rs` carries the order out. The audit log gets only offsets: the
+//! broker never learns the condition that has selected them.
 
 use thalweg_cluster::request::OrderErasure;
 use thalweg_cluster::{ERASURE_SINCE, NewErasure, Refusal};
