@@ -10,6 +10,7 @@ mod creation;
 mod disk_moves;
 mod disks;
 mod erasure;
+mod erasure_causes;
 mod group_details;
 mod group_lag;
 mod group_progress;
@@ -53,10 +54,10 @@ pub use thalweg_protocol::native::{
     ConfigSource, DescribeClusterResponse as ClusterDescription, DescribeMovesResponse as Moves,
     DescribedBroker, DescribedConfig, DescribedCredential, DescribedDirectory, DescribedDrain,
     DescribedGroup, DescribedMember, DescribedMove, DescribedOffset, DescribedTopicOffsets,
-    DescribedTransaction, DescribedUser, DescribedVoter, Elected, EpochEnd, ErasureWait,
+    DescribedTransaction, DescribedUser, DescribedVoter, Elected, EpochEnd,
     ExplainAccessResponse as AccessDecision, Finding, FollowerProgress, GroupCoordinator,
-    GroupKind, GroupState, GroupSubscription, LastCopy, LeftoverKind, ListedGroup,
-    ListenerSecurity, MissingShard, MovedPartition, RebuildReplicasResponse as Rebuild,
+    GroupKind, GroupState, GroupSubscription, LastCopy, ListedGroup, ListenerSecurity,
+    MissingShard, MovedPartition, RebuildReplicasResponse as Rebuild,
     RemoveBrokerResponse as BrokerRemoval, ReplicaMove, ReplicatedPartition, ReplicatedTopic,
     SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId, StrayReplica,
     TransactionState, TransactionTopic, UpgradeClusterResponse as ClusterUpgrade,
@@ -74,6 +75,7 @@ pub use disks::{DiskContent, TopicSpace};
 pub use erasure::{
     AwaitedCopy, ErasureRange, ErasureStatus, Leftover, OpenErasure, PartitionErasure,
 };
+pub use erasure_causes::{ErasureWait, LeftoverKind};
 pub use group_details::{GroupDetails, QueuePartition};
 pub use group_lag::StableEnd;
 pub use group_progress::{GroupProgress, PartitionProgress};

@@ -7,12 +7,13 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use thalweg_protocol::native::{
     DescribeErasuresRequest, DescribeErasuresResponse, DescribedCopy, DescribedErasure,
-    DescribedLeftover, EraseRecordsRequest, ErasureWait, LeftoverKind, RangeToErase,
+    DescribedLeftover, EraseRecordsRequest, RangeToErase,
 };
 use thalweg_protocol::{
     BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId,
 };
 
+use super::erasure_causes::{ErasureWait, LeftoverKind};
 use super::{Admin, name};
 use crate::error::AdminError;
 use crate::metadata::CachedTopic;
@@ -220,7 +221,7 @@ fn partition_erasure(described: DescribedErasure) -> PartitionErasure {
     let DescribedErasure { topic, partition, ended, ended_with_records, order } = described;
     let copy = |DescribedCopy { broker, wait, detail }| AwaitedCopy {
         broker: (broker != BrokerId::NONE).then_some(broker),
-        wait,
+        wait: ErasureWait::of(wait),
         detail,
     };
     let order = order.map(|order| OpenErasure {
@@ -251,7 +252,7 @@ impl ErasureStatus {
             }
             let leftover = |DescribedLeftover { kind, topic, partition, path }| {
                 let partition = (topic != TopicId::NONE).then_some((topic, partition));
-                Leftover { broker, kind, partition, path }
+                Leftover { broker, kind: LeftoverKind::of(kind), partition, path }
             };
             status.leftovers.extend(leftovers.into_iter().map(leftover));
         }

@@ -131,7 +131,7 @@ struct LeaderRequest {
     bytes: usize,
 }
 
-/// Mirrors. [`NewTopic::mirror_of`](super::NewTopic::mirror_of) creates one.
+/// Mirrors. [`NewTopic::mirror_of`](crate::NewTopic::mirror_of) creates one.
 impl Admin {
     /// Appends batches of the source to mirrors, and waits until they are committed. Returns a
     /// result for each append, in their order. Needs the right to alter the cluster.

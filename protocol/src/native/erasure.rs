@@ -219,11 +219,6 @@ impl LeftoverKind {
             Self::Journal => "journal",
         }
     }
-
-    /// Whether the broker soon removes it without an operator.
-    pub const fn ends_by_itself(self) -> bool {
-        matches!(self, Self::FormerReplica | Self::Journal)
-    }
 }
 
 impl Request for EraseRecordsRequest {

@@ -1,5 +1,6 @@
 //! The options of a worker, and its start.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -79,7 +80,7 @@ impl WorkerBuilder {
             let driver = Driver::new(Arc::new(queue), member.clone(), options, sender, decisions);
             let metrics = driver.metrics();
             let driver = tokio::spawn(driver.run(membership, decided));
-            Ok(Worker { client, metrics, jobs, member, driver })
+            Ok(Worker { client: AssertUnwindSafe(client), metrics, jobs, member, driver })
         })
     }
 }

@@ -1,6 +1,7 @@
 //! The application's side of a worker.
 
 use std::future::poll_fn;
+use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -39,7 +40,8 @@ use crate::error::AdminError;
 /// Dropping a worker has the effect of [`Self::close`], in the background.
 #[derive(Debug)]
 pub struct Worker {
-    pub(super) client: Client,
+    /// Only cloned, so a panic cannot leave it half changed.
+    pub(super) client: AssertUnwindSafe<Client>,
     pub(super) metrics: WorkerMetrics,
     pub(super) jobs: UnboundedReceiver<Result<Job, AdminError>>,
     pub(super) member: String,
@@ -67,7 +69,7 @@ impl Worker {
     }
 
     pub(crate) const fn client(&self) -> &Client {
-        &self.client
+        &self.client.0
     }
 
     /// Stops in order: returns the jobs that have not begun to the queue, waits until each other

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use thalweg_client::admin::{ErasureWait, LeftoverKind};
 use thalweg_client::{BrokerId, ErrorCode, PartitionIndex};
-use thalweg_protocol::native::{ErasureWait, LeftoverKind};
 use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Code, Finding, Subject, Verdict};
 
