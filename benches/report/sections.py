@@ -111,6 +111,8 @@ class Headline:
 HEADLINES = {
     "idle-memory": Headline("starts", "an idle broker: resident memory, MiB", "result", "MiB"),
     "produce-ratio": Headline("kafka", PRODUCE, RATE_HEADING, "times"),
+    "small-ratio": Headline("kafka", "produce 1 KiB, batches of 16 KB", RATE_HEADING, "times"),
+    "consume-ratio": Headline("kafka", CONSUME, RATE_HEADING, "times"),
 }
 
 
