@@ -1,0 +1,3 @@
+//! The program behind `thalweg export`.
+
+fn main() {}
