@@ -559,6 +559,16 @@ defects! {
     ConfirmStoreUnlisted = "confirm-store-unlisted",
     /// Let a backup read a partition's number of erasures after its copy, instead of before it.
     CountErasuresAfterCopy = "count-erasures-after-copy",
+    /// Replace the pointer of a table whatever version it has.
+    UnconditionalPointer = "unconditional-pointer",
+    /// Continue an export at the offsets of its group, instead of the positions in its table.
+    PositionsFromGroup = "positions-from-group",
+    /// Continue an export without comparing the checksum of its last record.
+    SkipPositionChecksum = "skip-position-checksum",
+    /// Delete the files of a table's next version, which an exporter is about to commit.
+    DeleteNextVersion = "delete-next-version",
+    /// Give a new column of a table an id that another column has had.
+    ReuseColumnId = "reuse-column-id",
 }
 
 impl fmt::Display for Defect {

@@ -1,6 +1,8 @@
 //! The commands that have verdicts.
 
-use super::{attach, backup, copy, erase, merge, promote, redrive, rescue, verify, way_back};
+use super::{
+    attach, backup, copy, erase, export, merge, promote, redrive, rescue, verify, way_back,
+};
 use crate::Code;
 
 /// The codes of one command.
@@ -17,6 +19,7 @@ pub const COMMANDS: &[CommandCodes] = &[
     CommandCodes { name: "queue redrive", codes: redrive::ALL },
     CommandCodes { name: "trash restore", codes: merge::ALL },
     CommandCodes { name: "erase", codes: erase::ALL },
+    CommandCodes { name: "export run", codes: export::ALL },
     CommandCodes { name: "migrate", codes: copy::ALL },
     CommandCodes { name: "migrate verify", codes: verify::ALL },
     CommandCodes { name: "migrate promote", codes: promote::ALL },

@@ -112,6 +112,13 @@ codes! {
         "topic {topic} has the dead letters of {subjects}, which may be further copies",
         "; erase them there, too";
 
+    /// The cluster knows an export only by its group, and cannot look into its table. In a catalog
+    /// of your own, delete the rows with SQL.
+    TABLES = "tables", Harmless, Warn,
+        "the exported table of {subjects} keeps the records of topic {topic}",
+        "; once the erasure is complete, erase there with `thalweg export erase {topic} --to URL \
+         --key KEY`";
+
     UNLISTED_QUEUES = "unlisted-queues", Harmless, Warn,
         "{subjects} with further copies may exist: {cause}", "";
 

@@ -6,6 +6,7 @@ pub mod backup;
 mod commands;
 pub mod copy;
 pub mod erase;
+pub mod export;
 pub mod merge;
 pub mod promote;
 pub mod redrive;
