@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_command::table::Table;
@@ -10,7 +11,6 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{self, printable};
 
 use crate::complete;
-use crate::connect::Connect;
 
 /// The rows of a table without `--limit`.
 const ROWS_MAX: usize = 50;

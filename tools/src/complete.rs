@@ -48,11 +48,6 @@ pub(crate) fn print_script(shell: Shell, console: &mut Console) -> Result<(), Fa
     Ok(shell.write_registration(VARIABLE, name, name, name, console.out())?)
 }
 
-/// The names of all contexts.
-pub(crate) fn contexts() -> Vec<CompletionCandidate> {
-    candidates(context::names())
-}
-
 /// The names of all topics except internal ones.
 pub(crate) fn topics() -> Vec<CompletionCandidate> {
     let names = ask(async |admin| {

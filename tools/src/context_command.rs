@@ -4,13 +4,12 @@ use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::Client;
+use thalweg_command::connect::context_candidates;
 use thalweg_command::console::Console;
 use thalweg_command::context::{Context, Contexts, CredentialOptions};
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::shell_word;
-
-use crate::complete;
 
 /// The subcommands of `thalweg context`.
 #[derive(Debug, Subcommand)]
@@ -46,7 +45,7 @@ pub(crate) struct AddArgs {
 #[derive(Debug, Args)]
 pub(crate) struct NameArgs {
     /// The name
-    #[arg(add = ArgValueCandidates::new(complete::contexts))]
+    #[arg(add = ArgValueCandidates::new(context_candidates))]
     name: String,
 }
 

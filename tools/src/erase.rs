@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use indicatif::ProgressBar;
 use thalweg_client::{Client, TimestampMs};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
@@ -24,7 +25,6 @@ use thalweg_verdicts::{Code, Handling, Verdict};
 
 use crate::accept::{Accept, HasCodes};
 use crate::confirm::{agree, as_previewed, ask};
-use crate::connect::Connect;
 use crate::find::{Conditions, SearchedTopics};
 use crate::schema_registry::RegistryArgs;
 

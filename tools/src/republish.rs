@@ -2,6 +2,7 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_command::table::Table;
@@ -10,7 +11,6 @@ use thalweg_operations::publish::{CopyKind, CopyRequest, Publisher, Republished,
 use thalweg_operations::read::RecordAddress;
 
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg republish`.
 #[derive(Debug, Args)]

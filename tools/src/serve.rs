@@ -179,7 +179,7 @@ impl ServeArgs {
             logs.and(config).and_then(|config| self.run_until_stopped(config, candidates, console));
         match format {
             LogFormat::Human => result,
-            LogFormat::Json => result.map_err(crate::exit::logged),
+            LogFormat::Json => result.map_err(logged),
         }
     }
 
@@ -513,4 +513,16 @@ impl BrokerAnnouncement {
             self.security
         ));
     }
+}
+
+/// For programs whose log is in JSON: logs the message, so that every line on standard error is
+/// JSON.
+fn logged(failure: Failure) -> Failure {
+    let code = match failure {
+        Failure::Failed(..) => 1,
+        Failure::Usage(_) => 2,
+        Failure::OutputClosed | Failure::Logged(_) => return failure,
+    };
+    tracing::error!("{}", failure.into_text());
+    Failure::Logged(code)
 }

@@ -7,12 +7,11 @@
 use std::time::Duration;
 
 use thalweg_client::admin::TopicListing;
+use thalweg_command::connect;
 use thalweg_command::runtime::runtime;
 use thalweg_config::nearest;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::{FailureSubject, trash};
-
-use crate::connect;
 
 /// The longest delay of the error.
 const WAIT_MAX: Duration = Duration::from_secs(2);

@@ -8,6 +8,7 @@ use axum::middleware::map_request;
 use clap::Args;
 use futures_util::future::select_all;
 use serde::Serialize;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
@@ -18,7 +19,6 @@ use thalweg_web::{Access, CommandOptions, HttpConnection, Options, PathPrefix};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::connect::Connect;
 use crate::schema_registry::RegistryArgs;
 
 const DEFAULT_PORT: u16 = 9645;

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use clap::{Args, Subcommand};
 use thalweg_client::access::{Acl, AclFilter, Operation, PatternFilter, WILDCARD};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_command::table::Table;
@@ -14,7 +15,6 @@ use thalweg_operations::failure::Failure;
 use super::change::{noted, print_acls};
 use super::consent::ConsentArgs;
 use super::resources::Resources;
-use crate::connect::Connect;
 
 /// The subcommands of `thalweg acl`.
 #[derive(Debug, Subcommand)]

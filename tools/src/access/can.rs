@@ -6,13 +6,13 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::access::{ANONYMOUS, Operation, Pattern, ResourceKind};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::access::{self, ShownAcl};
 use thalweg_operations::failure::Failure;
 
 use super::resources::Resources;
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg user can`.
 #[derive(Debug, Args)]

@@ -2,6 +2,7 @@
 
 use clap::{Args, Subcommand};
 use thalweg_client::access::{Quota, QuotaEntity, QuotaKey, QuotaValue};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_command::table::Table;
@@ -9,7 +10,6 @@ use thalweg_operations::access::{self, Limit, ShownQuota, byte_rate, quota_in_wo
 use thalweg_operations::failure::Failure;
 
 use super::change::noted;
-use crate::connect::Connect;
 
 /// The subcommands of `thalweg quota`.
 #[derive(Debug, Subcommand)]

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{Admin, AdminError, TimestampMs, TopicId, TopicName};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::{Runtime, runtime};
 use thalweg_operations::clock::{Started, wall_clock};
@@ -37,7 +38,6 @@ use super::summary::{BackupSummary, first_names};
 use super::verdict::{self, ClusterFacts, InventoryFacts};
 use crate::accept::{Accept, HasCodes};
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg backup create`.
 #[derive(Debug, Args)]

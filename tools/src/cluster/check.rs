@@ -11,13 +11,12 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use thalweg_client::admin::ClusterOverview;
 use thalweg_client::{Admin, BrokerId, ClientBuilder};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::health::{self, Health};
 use tokio::net::lookup_host;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
-
-use crate::connect::Connect;
 
 /// The pause between two checks with `--wait`.
 const PAUSE: Duration = Duration::from_millis(500);

@@ -5,6 +5,7 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::admin::LeaderChoice;
 use thalweg_client::{Admin, AdminError, BrokerId, DescribedPartition, ErrorCode};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::{Fingerprint, Preview};
@@ -12,7 +13,6 @@ use thalweg_protocol::TopicId;
 
 use crate::complete;
 use crate::confirm::{agree, as_previewed};
-use crate::connect::Connect;
 
 /// Options of `thalweg cluster elect`.
 #[derive(Debug, Args)]

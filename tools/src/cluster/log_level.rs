@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use thalweg_client::admin::{BrokerLogLevel, DescribedBroker};
 use thalweg_client::{Admin, AdminError};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
@@ -15,7 +16,6 @@ use thalweg_operations::{FailureKind, values};
 use thalweg_runtime::log_levels::LogLevels;
 
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg cluster log-level`.
 #[derive(Debug, Args)]

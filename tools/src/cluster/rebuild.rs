@@ -3,11 +3,10 @@
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::BrokerId;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::count;
-
-use crate::connect::Connect;
 
 /// Options of `thalweg cluster rebuild`.
 #[derive(Debug, Args)]

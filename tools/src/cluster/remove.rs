@@ -8,13 +8,13 @@ use serde::Serialize;
 use thalweg_client::admin::{BrokerRemoval, LastCopy, LeaderChoice};
 use thalweg_client::{Admin, BrokerId};
 use thalweg_cluster::is_name_in_trash;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{self, count};
 
 use super::elect::{Chosen, end};
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg cluster remove`.
 #[derive(Debug, Args)]

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::clock::wall_clock;
 use thalweg_operations::cluster::{BugReport, MissingPart};
@@ -12,7 +13,6 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 use thalweg_units::timestamp;
 
-use crate::connect::Connect;
 use crate::private_file;
 
 /// Options of `thalweg cluster report`.

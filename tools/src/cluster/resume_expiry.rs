@@ -4,10 +4,9 @@
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::BrokerId;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
-
-use crate::connect::Connect;
 
 /// Options of `thalweg cluster resume-expiry`.
 #[derive(Debug, Args)]

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use thalweg_client::admin::ClusterDescription;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::broker_state::BrokerState;
@@ -13,8 +14,6 @@ use thalweg_operations::cluster::{
 };
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
-
-use crate::connect::Connect;
 
 /// Options of `thalweg cluster status`.
 #[derive(Debug, Args)]

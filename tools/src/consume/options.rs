@@ -7,6 +7,7 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Isolation;
+use thalweg_command::connect::Connect;
 use thalweg_operations::read::{
     Encoding, End, EndBefore, IsolationName, ReadRequest, Start, StartFrom,
 };
@@ -14,7 +15,6 @@ use thalweg_operations::values;
 
 use super::format::{CsvArgs, Format};
 use crate::complete;
-use crate::connect::Connect;
 use crate::schema_registry::RegistryArgs;
 
 /// The memory for the records of `--last`.

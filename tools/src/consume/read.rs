@@ -6,6 +6,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use thalweg_client::{Client, ConsumeError, ConsumedRecord, StartAt};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_operations::export::ExportedRecords;
@@ -19,7 +20,6 @@ use super::format::{Format, Printer};
 use super::member;
 use super::options::{ConsumeArgs, TopicsToRead};
 use super::unread::{has_unread, refuse_held_back, transaction_wait};
-use crate::connect::Connect;
 use crate::schema_registry::{WarningDecoder, printed_encoding};
 
 impl ConsumeArgs {

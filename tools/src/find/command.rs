@@ -4,6 +4,7 @@
 use clap::{ArgGroup, Args};
 use indicatif::ProgressBar;
 use thalweg_client::SearchCursor;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::{Console, Paint};
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
@@ -19,7 +20,6 @@ use thalweg_registry_client::{DecodedRecord, Decoder};
 
 use super::conditions::{Conditions, SearchedTopics};
 use super::text;
-use crate::connect::Connect;
 use crate::consume::{CsvArgs, Format, HELD_BACK_HINT, Printer, transaction_wait};
 use crate::schema_registry::{RegistryArgs, WarningDecoder, printed_encoding};
 

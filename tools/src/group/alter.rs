@@ -2,13 +2,13 @@
 
 use clap::{ArgGroup, Args};
 use clap_complete::ArgValueCandidates;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups;
 use thalweg_operations::values::{self, printable};
 
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg group alter`.
 #[derive(Debug, Args)]

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{GroupDeletion, OffsetDeletion, QueueSettings, TopicScope};
@@ -11,7 +12,6 @@ use thalweg_operations::values::{count, printable};
 use super::kinds::Kinds;
 use crate::complete;
 use crate::confirm::{as_previewed, confirm};
-use crate::connect::Connect;
 
 /// Options of `thalweg group delete`.
 #[derive(Debug, Args)]

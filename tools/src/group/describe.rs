@@ -7,6 +7,7 @@ use clap::{Args, ValueHint};
 use clap_complete::ArgValueCandidates;
 use thalweg_client::TimestampMs;
 use thalweg_client::admin::DescribedGroup;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::clock::wall_clock;
@@ -21,7 +22,6 @@ use thalweg_units::timestamp;
 use super::kinds::Kinds;
 use super::{describe_queue, file};
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg group describe`.
 #[derive(Debug, Args)]

@@ -2,6 +2,7 @@
 
 use clap::{Args, ValueEnum};
 use thalweg_client::admin::GroupState;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
@@ -12,7 +13,6 @@ use thalweg_operations::values::count;
 
 use super::describe_queue::shown_state;
 use super::kinds::Kinds;
-use crate::connect::Connect;
 
 /// Options of `thalweg group list`.
 #[derive(Debug, Args)]

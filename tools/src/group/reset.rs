@@ -6,6 +6,7 @@ use clap::{Args, ValueHint};
 use clap_complete::ArgValueCandidates;
 use thalweg_client::StartAt;
 use thalweg_client::admin::ResetTo;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
@@ -16,7 +17,6 @@ use thalweg_units::timestamp;
 
 use super::file;
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg group reset`.
 #[derive(Debug, Args)]

@@ -4,11 +4,11 @@
 //! named, so a command declares its common options first.
 
 use clap::{Arg, ArgAction, Args, Command};
+use thalweg_command::connect::Connect;
 use thalweg_command::wrap;
 
 use super::examples;
 use super::overview::heading_above;
-use crate::connect::Connect;
 
 pub(super) const LINES_MAX: usize = 50;
 pub(super) const WIDTH_MAX: usize = 80;

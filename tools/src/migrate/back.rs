@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_migration::{NamePattern, Returned, Returning, WantedTopics, WayBack};
@@ -17,7 +18,6 @@ use thalweg_verdicts::{Code, Ruling};
 
 use super::options::SourceArgs;
 use crate::accept::{Accept, HasCodes};
-use crate::connect::Connect;
 
 /// The name of this cluster in `config/way-back.properties`.
 const ALIAS: &str = "thalweg";

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::signals::EndSignals;
 use thalweg_command::table::Table;
@@ -26,7 +27,6 @@ use super::options::{ScopeArgs, SourceArgs, with_copiers};
 use super::progress::{REDRAW, StatusLine};
 use super::status;
 use crate::accept::{Accept, HasCodes};
-use crate::connect::Connect;
 
 /// The interval of the progress in a log or as JSON.
 const LOG_INTERVAL: Duration = Duration::from_mins(1);

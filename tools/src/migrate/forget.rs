@@ -2,11 +2,10 @@
 
 use clap::Args;
 use serde::Serialize;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_migration::forget_promotions;
 use thalweg_operations::failure::Failure;
-
-use crate::connect::Connect;
 
 /// Options of `thalweg migrate forget`.
 #[derive(Debug, Args)]

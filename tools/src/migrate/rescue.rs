@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Offset;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::signals::EndSignals;
 use thalweg_command::table::Table;
@@ -19,7 +20,6 @@ use super::options::SourceArgs;
 use crate::accept::{Accept, HasCodes};
 use crate::complete;
 use crate::confirm::ask;
-use crate::connect::Connect;
 
 /// Options of `thalweg migrate rescue`.
 #[derive(Debug, Args)]

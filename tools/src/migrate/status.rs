@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
@@ -12,7 +13,6 @@ use thalweg_operations::values;
 use thalweg_verdicts::table::verify::SKIPPED_OFFSETS;
 
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg migrate status`.
 #[derive(Debug, Args)]

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use clap::Args;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_migration::{Verified, VerifyProgress, verify};
 use thalweg_operations::clock::Started;
@@ -17,7 +18,6 @@ use super::options::{ScopeArgs, SourceArgs, with_copiers};
 use super::progress::{REDRAW, StatusLine};
 use super::status::print_findings;
 use crate::accept::{Accept, HasCodes};
-use crate::connect::Connect;
 
 /// The interval of the progress in a log.
 const LOG_INTERVAL: Duration = Duration::from_secs(30);

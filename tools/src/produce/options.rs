@@ -13,6 +13,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::admin::TransactionState;
 use thalweg_client::{Admin, Client, DescribedTopic, Producer, ProducerBuilder};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::producer_options::{AcksName, CompressionName};
 use thalweg_command::runtime::runtime;
@@ -33,7 +34,6 @@ use super::run::Run;
 use super::summary::ProduceSummary;
 use super::timeout::Reminder;
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg produce`.
 #[derive(Debug, Args)]

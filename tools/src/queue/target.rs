@@ -2,9 +2,9 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_command::connect::Connect;
 
 use crate::complete;
-use crate::connect::Connect;
 
 #[derive(Debug, Args)]
 pub(crate) struct QueueNameArgs {

@@ -1,10 +1,10 @@
 //! The reference of the commands, from the definitions that also give `--help`.
 
 use clap::{Arg, ArgAction, Args, Command, CommandFactory};
+use thalweg_command::connect::Connect;
 
 use super::page::{ReferencePage, codes, prose, sentence, table};
 use crate::cli::Cli;
-use crate::connect::Connect;
 use crate::help::with_examples;
 
 /// An option or argument, and its meaning.

@@ -1,13 +1,13 @@
 //! `thalweg remote catalogs`: the catalogs from which an attach can continue.
 
 use clap::Args;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::remote;
 
 use super::status::age;
-use crate::connect::Connect;
 
 /// Options of `thalweg remote catalogs`.
 #[derive(Debug, Args)]

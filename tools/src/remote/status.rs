@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use clap::Args;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::{self, StoreStatus};
 use thalweg_operations::values;
-
-use crate::connect::Connect;
 
 const HOUR_MS: u64 = 3_600_000;
 

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use indicatif::{ProgressBar, ProgressStyle};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::remote::{self, Verification, VerifyProgress};
 use thalweg_operations::values;
 
 use crate::complete;
-use crate::connect::Connect;
 
 const TEMPLATE: &str = "{wide_bar} {percent:>3}%  {eta} left";
 

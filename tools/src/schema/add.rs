@@ -3,6 +3,7 @@
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::schemas::{self, Added, CompatibilityReport};
@@ -10,7 +11,6 @@ use thalweg_registry_client::Registry;
 
 use super::files::SchemaFiles;
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg schema add` and `check`.
 #[derive(Debug, Args)]

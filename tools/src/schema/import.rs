@@ -4,14 +4,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use indicatif::ProgressBar;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::signals::EndSignals;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::schemas::{self, Import, ImportReport};
 use thalweg_operations::values::{count, grouped, printable};
 use thalweg_registry_client::{Registry, RegistryOptions};
-
-use crate::connect::Connect;
 
 /// Options of `thalweg schema import`.
 #[derive(Debug, Args)]

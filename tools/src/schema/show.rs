@@ -4,6 +4,7 @@ use std::io;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::escape;
 use thalweg_command::table::Table;
@@ -13,7 +14,6 @@ use thalweg_operations::values::printable;
 use thalweg_registry_client::{Registry, SchemaKey, VersionName};
 
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg schema list`.
 #[derive(Debug, Args)]

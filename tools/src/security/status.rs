@@ -5,6 +5,7 @@ use clap::Args;
 use serde::Serialize;
 use thalweg_client::admin::{BrokerSecurity, SecurityStatus};
 use thalweg_client::{Admin, AdminError, TimestampMs};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::FailureKind;
@@ -13,8 +14,6 @@ use thalweg_operations::failure::{self, Failure};
 use thalweg_operations::values::printable;
 use thalweg_problems::ProblemKind;
 use thalweg_units::timestamp;
-
-use crate::connect::Connect;
 
 /// A certificate that ends within this time is worth advice: 30 days, as for the alert.
 const EXPIRY_WARNING_MS: i64 = 30 * 24 * 3600 * 1000;

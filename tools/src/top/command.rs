@@ -4,6 +4,7 @@ use std::io::{IsTerminal, stdin, stdout};
 use std::time::Duration;
 
 use clap::Args;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::{runtime, spawn};
 use thalweg_operations::clock::Started;
@@ -13,7 +14,6 @@ use thalweg_operations::values;
 use tokio::sync::mpsc;
 
 use super::{once, terminal};
-use crate::connect::Connect;
 use crate::logging;
 
 /// Maximum time until the live view reports that a broker does not answer.

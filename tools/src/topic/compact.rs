@@ -8,13 +8,13 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::admin::CompactionStatus;
 use thalweg_client::{Admin, BrokerId, DescribedTopic};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
 use crate::complete;
-use crate::connect::Connect;
 
 /// The interval at which the progress of the compaction is requested.
 const ASK_AGAIN: Duration = Duration::from_millis(200);

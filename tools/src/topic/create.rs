@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::Warned;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::topics::{self, TopicCreation, TopicRequest};
 use thalweg_operations::values;
-
-use crate::connect::Connect;
 
 /// Options of `thalweg topic create`.
 #[derive(Debug, Args)]

@@ -6,6 +6,7 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::admin::ConfigSource;
 use thalweg_client::{BrokerId, DescribedTopic, PartitionIndex};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::clients::{self, ShownClient};
@@ -18,7 +19,6 @@ use thalweg_operations::topics::{
 use thalweg_operations::values;
 
 use crate::complete;
-use crate::connect::Connect;
 
 /// The most writers and readers in the table.
 const CLIENTS_MAX: usize = 10;

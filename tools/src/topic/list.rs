@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::topics::{self, ListedTopic};
 use thalweg_operations::values;
-
-use crate::connect::Connect;
 
 const TERMINAL_HEADS: [&str; 8] =
     ["topic", "#partitions", "#replicas", "#records", "#size", "#in store", "note", "?id"];

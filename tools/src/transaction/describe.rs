@@ -6,6 +6,7 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use futures_util::future::join_all;
 use thalweg_client::{Admin, Offset, OffsetQuery, TimestampMs};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::clock::wall_clock;
@@ -15,7 +16,6 @@ use thalweg_operations::values;
 use thalweg_units::timestamp;
 
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg transaction describe`.
 #[derive(Debug, Args)]

@@ -2,13 +2,13 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::transactions::{self, ShownTransaction};
 
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg transaction list`.
 #[derive(Debug, Args)]

@@ -1,12 +1,11 @@
 //! `thalweg trash list`.
 
 use clap::Args;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::{trash, values};
-
-use crate::connect::Connect;
 
 /// Options of `thalweg trash list`.
 #[derive(Debug, Args)]

@@ -3,6 +3,7 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Admin;
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::signals::EndSignals;
 use thalweg_operations::failure::Failure;
@@ -11,7 +12,6 @@ use thalweg_operations::{FailureKind, Warned, topics, values};
 
 use super::merge::merge;
 use crate::complete;
-use crate::connect::Connect;
 
 /// The number of topics in a row for which the cluster may be unavailable. Each costs a timeout.
 const UNAVAILABLE_MAX: usize = 3;

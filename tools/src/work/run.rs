@@ -22,6 +22,7 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use rustix::process::{Resource, getrlimit};
 use thalweg_client::{AdminError, Client, ErrorCode, Job, WorkerBuilder};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
@@ -37,7 +38,6 @@ use super::idle_warnings::IdleWarnings;
 use super::join::join;
 use super::process::{JobCommand, ProcessEnd, TERMINATION_GRACE, name_of};
 use crate::complete;
-use crate::connect::Connect;
 use crate::schema_registry::{KeptBytesNote, RegistryArgs};
 
 const TIME_LIMIT_MAX: Duration = Duration::from_hours(30 * 24);

@@ -9,6 +9,7 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::admin::{DiskDrain, DiskMove, DiskMoves};
 use thalweg_client::{Admin, BrokerId, PartitionIndex};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::cluster::{self, DiskOrder};
@@ -18,7 +19,6 @@ use thalweg_operations::values;
 use super::watch::{Remaining, WaitLimit};
 use crate::cluster::elect::partition;
 use crate::complete;
-use crate::connect::Connect;
 
 /// The command that shows the moves.
 pub(super) const LIST: &str = "thalweg cluster disk-moves";

@@ -6,6 +6,7 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::admin::{BalancerState, Moves};
 use thalweg_client::{Admin, BrokerId};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::cluster::{check_drain, describe_blocked_move, drain_warnings, drained};
 use thalweg_operations::failure::Failure;
@@ -13,7 +14,6 @@ use thalweg_operations::values;
 
 use super::watch::{Remaining, WaitLimit};
 use crate::complete;
-use crate::connect::Connect;
 
 /// Options of `thalweg cluster drain`.
 #[derive(Debug, Args)]

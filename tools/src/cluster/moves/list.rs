@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use thalweg_client::admin::{BalancerState, DescribedMove, Moves};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::cluster::{
@@ -13,7 +14,6 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 
 use super::watch::{Remaining, WaitLimit};
-use crate::connect::Connect;
 
 /// Options of `thalweg cluster moves`.
 #[derive(Debug, Args)]

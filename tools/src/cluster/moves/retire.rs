@@ -7,6 +7,7 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerId};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::cluster::drain_warnings;
 use thalweg_operations::failure::Failure;
@@ -17,7 +18,6 @@ use tokio::time::timeout;
 use super::drain::remaining;
 use super::watch::WaitLimit;
 use crate::complete;
-use crate::connect::Connect;
 
 /// The time to resolve `--broker-host`. Without an answer, the broker may exist.
 const LOOKUP_MAX: Duration = Duration::from_secs(30);

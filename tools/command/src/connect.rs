@@ -4,12 +4,8 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::Args;
-use clap_complete::ArgValueCandidates;
+use clap_complete::{ArgValueCandidates, CompletionCandidate};
 use thalweg_client::{Client, ClientBuilder};
-use thalweg_command::context;
-use thalweg_command::context::{Context, CredentialOptions, Prompt};
-use thalweg_command::runtime::spawn;
-use thalweg_command::stderr::note;
 use thalweg_operations::FailureKind;
 use thalweg_operations::clients::CLI_CLIENT_ID;
 use thalweg_operations::failure::{self, Failure};
@@ -17,7 +13,9 @@ use thalweg_operations::{advertised, values};
 use tokio::runtime::Handle;
 use tokio::time::interval;
 
-use crate::complete;
+use crate::context::{self, Context, CredentialOptions, Prompt};
+use crate::runtime::spawn;
+use crate::stderr::note;
 use crate::timeout_source::TimeoutSource;
 
 /// Time without an answer after which the command prints that it is still trying.
@@ -33,43 +31,48 @@ const LOOK: Duration = Duration::from_millis(100);
 static FIRST_BUILDER: OnceLock<ClientBuilder> = OnceLock::new();
 
 /// The options of the command's first client, for a question after the command has failed.
-pub(crate) fn first_builder() -> Option<ClientBuilder> {
+pub fn first_builder() -> Option<ClientBuilder> {
     FIRST_BUILDER.get().cloned()
+}
+
+/// The names of all contexts, for completion in a shell.
+pub fn context_candidates() -> Vec<CompletionCandidate> {
+    context::names().into_iter().map(CompletionCandidate::new).collect()
 }
 
 /// The options for the broker's address, the timeout, TLS and the login.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Connect {
+pub struct Connect {
     /// Broker addresses, separated by commas; one that answers is enough (default:
     /// `THALWEG_BROKER`, or else the context in use, or else 127.0.0.1:9092)
     #[arg(long, value_name = "HOST:PORT[,…]")]
-    pub(crate) broker: Option<String>,
+    pub broker: Option<String>,
 
     /// The name of a connection that was stored with `thalweg context add` (default:
     /// `THALWEG_CONTEXT`)
-    #[arg(long, value_name = "NAME", add = ArgValueCandidates::new(complete::contexts))]
-    pub(crate) context: Option<String>,
+    #[arg(long, value_name = "NAME", add = ArgValueCandidates::new(context_candidates))]
+    pub context: Option<String>,
 
     #[command(flatten)]
-    pub(crate) timeout_source: TimeoutSource,
+    pub timeout_source: TimeoutSource,
 
     /// How long to try before giving up, such as 500ms or 1min
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = thalweg_command::wait::parse)]
-    pub(crate) timeout: Duration,
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = crate::wait::parse)]
+    pub timeout: Duration,
 
     #[command(flatten)]
-    pub(crate) credentials: Box<CredentialOptions>,
+    pub credentials: Box<CredentialOptions>,
 }
 
 impl Connect {
     /// A client with these options, which connects with its first request. Called on a runtime, it
     /// also prints a message on standard error when an answer takes long.
-    pub(crate) fn client(&self) -> Result<Client, Failure> {
+    pub fn client(&self) -> Result<Client, Failure> {
         Self::build(self.builder()?)
     }
 
     /// Like [`Self::client`], for a command that has changed the options of [`Self::builder`].
-    pub(crate) fn build(builder: ClientBuilder) -> Result<Client, Failure> {
+    pub fn build(builder: ClientBuilder) -> Result<Client, Failure> {
         let client = builder.build()?;
         if Handle::try_current().is_ok() {
             spawn(tell_waits(client.clone()));
@@ -78,13 +81,13 @@ impl Connect {
     }
 
     /// The address and credentials that result from options, variables and contexts.
-    pub(crate) fn in_use(&self) -> Result<Context, Failure> {
+    pub fn in_use(&self) -> Result<Context, Failure> {
         let credentials = CredentialOptions::clone(&self.credentials);
         context::in_use(self.broker.as_deref(), self.context.as_deref(), credentials)
     }
 
     /// The options of a client, for a command that builds several.
-    pub(crate) fn builder(&self) -> Result<ClientBuilder, Failure> {
+    pub fn builder(&self) -> Result<ClientBuilder, Failure> {
         let Context { broker, credentials } = self.in_use()?;
         let builder = advertised::watch(Client::builder(), &broker).client_name(CLI_CLIENT_ID);
         let builder = credentials.apply(builder, Prompt::IfTerminal)?;

@@ -6,8 +6,8 @@ use clap::{ArgMatches, Args, Command, Error, FromArgMatches};
 /// Adds no option; it only looks at the option `--timeout` of the same command. It must precede the
 /// field with that option, because parsing a field removes its matches.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TimeoutSource {
-    pub(crate) is_given: bool,
+pub struct TimeoutSource {
+    pub is_given: bool,
 }
 
 impl FromArgMatches for TimeoutSource {
