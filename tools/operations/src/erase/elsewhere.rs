@@ -7,6 +7,7 @@ use thalweg_client::admin::GroupDetails;
 use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Finding, Subject, Verdict};
 
+use super::tables;
 use super::verdict::about_topic;
 use crate::Failure;
 use crate::queues::find_letter_topic;
@@ -37,6 +38,7 @@ pub(super) async fn find(admin: &Admin, chosen: &ChosenTopics, names: &[String])
         let cause = failure.without_hints().into_text();
         verdict.add(Finding::new(erase::UNLISTED_QUEUES, subject).with("cause", cause));
     }
+    verdict.extend(tables::find(admin, names).await);
     verdict.add(Finding::new(erase::BACKUPS, Subject::Everything));
     verdict.add(Finding::new(erase::STANDBYS, Subject::Everything));
     verdict

@@ -20,9 +20,11 @@ mod plan;
 mod report;
 mod request;
 mod run;
+mod tables;
 mod verdict;
 
 pub use plan::ErasurePlan;
 pub use report::{ErasureReport, ErasureResult, PartitionState};
 pub use request::{ChosenRecords, ErasureRequest, PositionRange};
 pub use run::Erasure;
+pub use tables::EXPORT_GROUP_PREFIX;

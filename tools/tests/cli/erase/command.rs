@@ -198,6 +198,21 @@ fn report_names_dead_letters_and_the_trash() {
 }
 
 #[test]
+fn report_names_the_exports_of_the_topic() {
+    let site = ErasureSite::start();
+    site.create("orders", "");
+    site.create("mails", "");
+    for (group, topic) in [("export.lake", "orders"), ("export.post", "mails"), ("shop", "orders")]
+    {
+        site.run(&format!("group reset {group} --topic {topic} --to-latest --execute")).good();
+    }
+    assert_codes(&site.erase("orders --key anna"), &[erase::TABLES]);
+    let printed = site.run("erase orders --key anna").good().stdout;
+    assert!(printed.contains("note: the exported table of group export.lake keeps"), "{printed}");
+    assert!(printed.contains("`thalweg export erase orders --to URL --key KEY`"), "{printed}");
+}
+
+#[test]
 fn record_that_cannot_be_decoded_prevents_complete() {
     let site = ErasureSite::start();
     site.create("orders", "");
