@@ -1,7 +1,7 @@
 //! Stands in for a shard and its logs: keeps the state that the events lead to, and passes it to
 //! the real watch, metrics and diagnosis.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use thalweg_client::admin::GroupDetails;
@@ -34,6 +34,9 @@ pub(crate) const SCRAPE_MS: i64 = 60_000;
 
 /// The wall-clock time at which a timeline begins.
 const START_MS: i64 = 1_800_000_000_000;
+
+/// A shard takes this many native commits that move forward for resets.
+const FORWARD_RESETS_MAX: usize = 2;
 
 const GROUP: &str = "readers";
 
@@ -106,6 +109,8 @@ struct ShardModel {
     /// The last commit or delivery.
     active_ms: Option<i64>,
     finish_ms: Option<i64>,
+    /// The times of the commits that have moved forward, if commits are native.
+    forward_ms: Option<BTreeSet<i64>>,
 }
 
 const fn wall(ms: i64) -> TimestampMs {
@@ -124,6 +129,11 @@ impl ShardModel {
             }
             TimelineEvent::Commit { partition, offset } => {
                 self.active_ms = Some(self.ms);
+                if let Some(times) = &mut self.forward_ms
+                    && self.logs[partition].commit.is_none_or(|(before, _)| before < offset)
+                {
+                    times.insert(self.ms);
+                }
                 self.commit(partition, offset);
             }
             TimelineEvent::Group { is_stable, ref kind, ref protocol_type } => {
@@ -150,6 +160,7 @@ impl ShardModel {
             TimelineEvent::Silence => self.silent_since_ms = Some(self.ms),
             TimelineEvent::Misspelling => self.missing_topic = Some("ordres".to_owned()),
             TimelineEvent::OldTimestamps => self.record_age_ms = START_MS / 10,
+            TimelineEvent::NativeCommits => self.forward_ms = Some(BTreeSet::new()),
             TimelineEvent::NewCoordinator => *watch = GroupWatch::default(),
             TimelineEvent::Members(_) | TimelineEvent::Traffic { .. } | TimelineEvent::Stop => {}
         }
@@ -179,6 +190,7 @@ impl ShardModel {
     fn readers(&self) -> GroupReaders {
         let is_empty = self.members.is_empty();
         let direct_ms = self.active_ms.filter(|_| is_empty && self.active_ms > self.empty_since_ms);
+        let was_reset = self.forward_ms.as_ref().is_some_and(|it| it.len() <= FORWARD_RESETS_MAX);
         let owners = self.members.iter().flat_map(|(member, owned)| {
             let partitions = owned
                 .iter()
@@ -189,7 +201,7 @@ impl ShardModel {
             owners: owners.filter(|_| !self.is_queue()).collect(),
             members: self.members.iter().map(|(number, _)| number.to_string().into()).collect(),
             epoch: GroupEpoch::new(if self.exists() { self.epoch } else { 0 }),
-            direct_time: direct_ms.map(wall),
+            direct_time: direct_ms.filter(|_| !was_reset).map(wall),
             unused_since: self.active_ms.max(self.empty_since_ms).filter(|_| is_empty).map(wall),
             ..GroupReaders::NONE
         }

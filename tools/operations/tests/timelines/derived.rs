@@ -60,7 +60,7 @@ impl Habits {
 /// The time at which a behaviour sets in, or by which a coordinator can know it.
 pub(crate) fn onset_s(behaviour: &str) -> i64 {
     match behaviour {
-        "healthy" | "never-commits" | "misspelt" | "crashes-at-once" => 0,
+        "healthy" | "exports" | "never-commits" | "misspelt" | "crashes-at-once" => 0,
         "scheduled" | "schedule-ends" => 2 * DAY_S + MINUTE_S,
         "commits-rarely" => 32 * MINUTE_S,
         _ => 10 * MINUTE_S,
@@ -104,12 +104,12 @@ fn conduct(behaviour: &str, second: i64) -> Conduct {
         "schedule-ends" if since >= 10 * MINUTE_S => Conduct { process: None, ..healthy },
         "scheduled" | "schedule-ends" => Conduct { process: run(DAY_S, 5 * MINUTE_S), ..healthy },
         _ if since < 0 => healthy,
-        "healthy" | "commits-rarely" | "new-coordinator" => healthy,
+        "healthy" | "exports" | "commits-rarely" | "new-coordinator" => healthy,
         "deployments" => Conduct { process: run(4 * MINUTE_S, 4 * MINUTE_S), ..healthy },
         "never-commits" | "misspelt" => Conduct { commits: false, ..healthy },
         "killed" | "replaced" if since < SESSION_S => Conduct { is_dead: true, ..healthy },
         "replaced" => Conduct { process: Some(1), ..healthy },
-        "killed" | "stopped" => Conduct { process: None, ..healthy },
+        "killed" | "stopped" | "export-dies" => Conduct { process: None, ..healthy },
         "outage" => Conduct { process: (since >= 4 * MINUTE_S).then_some(1), ..healthy },
         "poisoned" => Conduct { is_poisoned: true, ..healthy },
         "hangs" => Conduct { speed: 0, ..healthy },
@@ -210,6 +210,8 @@ pub(crate) fn timeline(recording: &Events, traffic: &str, behaviour: &str) -> Ev
     );
     events.extend((traffic == "old-timestamps").then_some((0, TimelineEvent::OldTimestamps)));
     events.extend((behaviour == "misspelt").then_some((0, TimelineEvent::Misspelling)));
+    let is_export = ["exports", "export-dies"].contains(&behaviour);
+    events.extend(is_export.then_some((0, TimelineEvent::NativeCommits)));
     let length_s = match behaviour {
         "schedule-ends" => 3 * DAY_S,
         "scheduled" => DAY_S + 10 * MINUTE_S,

@@ -51,6 +51,8 @@ pub(crate) enum TimelineEvent {
     Misspelling,
     /// The records have timestamps from years ago.
     OldTimestamps,
+    /// The commits are native and come from no member, like the resets of an operator.
+    NativeCommits,
     NewCoordinator,
     Stop,
 }
