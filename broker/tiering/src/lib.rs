@@ -28,6 +28,7 @@ pub use objects::{
 pub use store::{
     Condition, Listed, ObjectContent, ObjectListing, ObjectRange, ObjectVersion, Store,
     StoreClient, StoreError, StoreErrorKind, StoreFuture, StoreOperation, StoreTimeouts,
+    test_conditions,
 };
 #[cfg(feature = "testing")]
 pub use store::{SimConditions, SimCounts, SimFaults, SimStore};

@@ -44,6 +44,10 @@ pub struct StoreArgs {
 }
 
 impl StoreArgs {
+    pub const fn allows_cleartext(&self) -> bool {
+        self.store_allow_cleartext
+    }
+
     /// The URL that `location` is; `None` for a folder, which takes none of these options.
     pub fn url_in<'a>(&self, location: &'a Path) -> Result<Option<&'a str>, Failure> {
         let url = location.to_str().filter(|text| is_url(text));

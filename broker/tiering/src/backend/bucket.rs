@@ -26,21 +26,36 @@ pub(super) fn open(
     name: &str,
 ) -> Result<Arc<dyn ObjectStore>, OpenError> {
     let endpoint = options.checked_endpoint()?;
-    let credentials = match &options.credentials_file {
-        Some(path) => StoreCredentials::read(path)?,
-        None if options.cloud_identity => StoreCredentials::default(),
-        None => {
-            let problem =
-                "a bucket needs credentials; name a credentials file, or allow the cloud identity";
-            return Err(OpenError::new("credentials_file", problem).or_switch("cloud_identity"));
-        }
-    };
-    let setup = Setup { options, name, endpoint, credentials };
+    let setup = Setup { options, name, endpoint, credentials: credentials(options)? };
     match cloud {
         Cloud::Amazon => setup.amazon(),
         Cloud::Google => setup.google(),
         Cloud::Azure => setup.azure(),
     }
+}
+
+pub(super) fn credentials(options: &StoreOptions) -> Result<StoreCredentials, OpenError> {
+    match &options.credentials_file {
+        Some(path) => StoreCredentials::read(path),
+        None if options.cloud_identity => Ok(StoreCredentials::default()),
+        None => {
+            let problem =
+                "a bucket needs credentials; name a credentials file, or allow the cloud identity";
+            Err(OpenError::new("credentials_file", problem).or_switch("cloud_identity"))
+        }
+    }
+}
+
+pub(super) fn azure_account(
+    options: &StoreOptions,
+    credentials: &StoreCredentials,
+) -> Result<String, OpenError> {
+    let environment = options.cloud_identity.then(MicrosoftAzureBuilder::from_env);
+    let of_environment =
+        environment.and_then(|builder| builder.get_config_value(&AzureConfigKey::AccountName));
+    let of_file = credentials.get(&["AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT"]);
+    let account = of_file.map(str::to_owned).or(of_environment);
+    account.filter(|it| is_name(it)).ok_or_else(|| lacks("AZURE_STORAGE_ACCOUNT_NAME"))
 }
 
 struct Setup<'a> {
@@ -154,11 +169,7 @@ impl Setup<'_> {
                 "AZURE_STORAGE_ACCOUNT_KEY, AZURE_STORAGE_SAS_TOKEN, or AZURE_CLIENT_ID, AZURE_CLIENT_SECRET and AZURE_TENANT_ID",
             ));
         }
-        let of_environment = builder.get_config_value(&AzureConfigKey::AccountName);
-        let account = get(&["AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT"])
-            .or(of_environment.as_deref());
-        let account =
-            account.filter(|it| is_name(it)).ok_or_else(|| lacks("AZURE_STORAGE_ACCOUNT_NAME"))?;
+        let account = azure_account(self.options, &self.credentials)?;
         let endpoint = self.endpoint_or(&format!("https://{account}.blob.core.windows.net"));
         let builder = builder
             .with_http_connector(self.connector(&endpoint, Some(AZURE_LOGIN))?)

@@ -1,7 +1,8 @@
 //! The four requests, with the same behaviour for every kind of store.
 
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::sync::{Arc, RwLock};
+use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
@@ -18,6 +19,8 @@ use crate::store::{
     Condition, Listed, ObjectContent, ObjectListing, ObjectRange, ObjectVersion, Store, StoreError,
     StoreErrorKind, StoreFuture, StoreOperation,
 };
+
+const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
 /// A real store. Makes one attempt without a deadline: use it through a
 /// [`StoreClient`](crate::StoreClient).
@@ -40,6 +43,19 @@ struct Address {
     root: Option<std::path::PathBuf>,
 }
 
+/// The new content of a file, with the lock on the old file. A deadline cancels a request, but not
+/// the thread that writes and renames. That thread owns the content, and so keeps the lock.
+struct LockedContent {
+    bytes: Bytes,
+    _lock: File,
+}
+
+impl AsRef<[u8]> for LockedContent {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
 impl Backend {
     /// Checks the options and reads their files, but does not use the store: a broker must start
     /// while its store is down.
@@ -55,6 +71,11 @@ impl Backend {
             *self.target.write_locked() = bucket;
         }
         Ok(())
+    }
+
+    /// The account of a container in Azure, which its URL lacks. Reads the credentials again.
+    pub fn azure_account(&self) -> Result<String, OpenError> {
+        bucket::azure_account(&self.options, &bucket::credentials(&self.options)?)
     }
 
     fn request<T, F>(
@@ -185,19 +206,12 @@ impl Address {
         bytes: Bytes,
         expected: ObjectVersion,
     ) -> Result<ObjectVersion, BackendFailure> {
-        let lock = move || -> io::Result<File> {
-            let file = File::options().write(true).open(path)?;
-            file.lock().map(|()| file)
-        };
-        let failure = |error: io::Error| match error.kind() {
-            io::ErrorKind::NotFound => BackendFailure::new(StoreErrorKind::Missing, ""),
-            _ => BackendFailure::from(&error),
-        };
-        let _lock = blocking(move || lock().map_err(failure)).await?;
+        let lock = lock(path).await?;
         if version_of(&self.store.head(&self.path).await?) != expected {
             return Err(BackendFailure::new(StoreErrorKind::Conflict, ""));
         }
-        self.write(bytes, PutMode::Overwrite).await
+        self.write(Bytes::from_owner(LockedContent { bytes, _lock: lock }), PutMode::Overwrite)
+            .await
     }
 
     async fn get(self, part: ObjectRange) -> Result<ObjectContent, BackendFailure> {
@@ -311,6 +325,29 @@ impl Address {
             }
             _ => failure,
         }
+    }
+}
+
+/// Polls, because the holder may be a paused process, for which no thread should wait.
+async fn lock(path: std::path::PathBuf) -> Result<File, BackendFailure> {
+    let failure = |error: io::Error| match error.kind() {
+        io::ErrorKind::NotFound => BackendFailure::new(StoreErrorKind::Missing, ""),
+        _ => BackendFailure::from(&error),
+    };
+    loop {
+        let path = path.clone();
+        let attempt = move || {
+            let file = File::options().write(true).open(path).map_err(failure)?;
+            match file.try_lock() {
+                Ok(()) => Ok(Some(file)),
+                Err(TryLockError::WouldBlock) => Ok(None),
+                Err(TryLockError::Error(error)) => Err(failure(error)),
+            }
+        };
+        if let Some(file) = blocking(attempt).await? {
+            return Ok(file);
+        }
+        tokio::time::sleep(LOCK_PAUSE).await;
     }
 }
 

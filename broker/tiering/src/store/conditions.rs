@@ -50,7 +50,7 @@ impl ConditionSupport {
             if !suffices(known()) {
                 // Without the random number, repeated errors are equal.
                 let named = |error| StoreError { key: TEST_NAME.to_owned(), ..error };
-                let is_supported = test(store).await.map_err(named)?;
+                let is_supported = test_conditions(store).await.map_err(named)?;
                 *self.is_supported.locked() = Some(is_supported);
             }
         }
@@ -58,7 +58,9 @@ impl ConditionSupport {
     }
 }
 
-async fn test(store: &dyn Store) -> Result<bool, StoreError> {
+/// Whether the store refuses the writes whose conditions do not hold. Writes and deletes an object
+/// at the top of the store.
+pub async fn test_conditions(store: &dyn Store) -> Result<bool, StoreError> {
     let new_key = || format!("{TEST_NAME}-{:020}", fastrand::u64(..));
     let mut key = new_key();
     let mut result = honours_conditions(store, &key).await;
@@ -108,6 +110,6 @@ async fn honours_conditions(store: &dyn Store, key: &str) -> Result<bool, StoreE
 /// Each step has another size, because the clock of a file system may be too coarse to tell them
 /// apart.
 fn content(step: usize) -> Bytes {
-    format!("A broker has tested the store. You may delete this object.\n{}", "\n".repeat(step))
+    format!("Thalweg has tested the store. You may delete this object.\n{}", "\n".repeat(step))
         .into()
 }

@@ -10,6 +10,7 @@ mod window;
 
 pub use client::{StoreClient, StoreTimeouts};
 pub(crate) use conditions::ConditionSupport;
+pub use conditions::test_conditions;
 pub use error::{StoreError, StoreErrorKind, StoreOperation};
 pub use interface::{
     Condition, Listed, ObjectContent, ObjectListing, ObjectRange, ObjectVersion, Store, StoreFuture,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use tempfile::TempDir;
 use thalweg_harness::http::{Listener, Request, Response, Server};
 use thalweg_harness::s3::{BUCKET, CREDENTIALS, MockStoreFault, S3Mock};
@@ -293,6 +294,42 @@ async fn replacement_waits_for_the_lock_on_its_file() {
     store.put("a/x", "of the other writer".into(), Condition::Always).await.unwrap();
     drop(other_writer);
     assert_eq!(late.await.unwrap_err().cause, StoreErrorKind::Conflict);
+}
+
+/// Otherwise a writer that was paused beyond its deadline would replace the next writer's object.
+#[test]
+fn cancelled_replacement_keeps_its_lock_until_it_ends() {
+    let folder = tempfile::tempdir().unwrap();
+    let url = format!("file://{}", folder.path().display());
+    let store = Backend::open(&StoreOptions { url, ..StoreOptions::default() }).unwrap();
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    builder.max_blocking_threads(1).enable_all().build().unwrap().block_on(async {
+        let first = store.put("x", "first".into(), Condition::Absent).await.unwrap();
+        let other_writer = std::fs::File::open(folder.path().join("x")).unwrap();
+        let mut replacement = store.put("x", "second".into(), Condition::Unchanged(first));
+        // Each poll queues one step behind the pause. The steps find the folder, lock the file,
+        // compare the version, and write.
+        let pause = || {
+            let (resume, paused) = std::sync::mpsc::channel::<()>();
+            tokio::task::spawn_blocking(move || paused.recv());
+            resume
+        };
+        let queued_steps = || tokio::task::spawn_blocking(|| ());
+        for _ in 0..3 {
+            let resume = pause();
+            assert!((&mut replacement).now_or_never().is_none());
+            drop(resume);
+            queued_steps().await.unwrap();
+        }
+        let resume = pause();
+        assert!((&mut replacement).now_or_never().is_none());
+        drop(replacement);
+        assert!(other_writer.try_lock().is_err());
+        drop(resume);
+        queued_steps().await.unwrap();
+        assert_eq!(std::fs::read(folder.path().join("x")).unwrap(), b"second");
+        other_writer.try_lock().unwrap();
+    });
 }
 
 #[tokio::test]
