@@ -8,6 +8,7 @@ use indicatif::ProgressBar;
 use thalweg_client::{Client, TimestampMs};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
+use thalweg_command::registry::RegistryArgs;
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
 use thalweg_command::table::Table;
@@ -26,7 +27,6 @@ use thalweg_verdicts::{Code, Handling, Verdict};
 use crate::accept::{Accept, HasCodes};
 use crate::confirm::{agree, as_previewed, ask};
 use crate::find::{Conditions, SearchedTopics};
-use crate::schema_registry::RegistryArgs;
 
 /// The pause between two requests for the progress.
 const ASK_AGAIN: Duration = Duration::from_millis(250);

@@ -1,22 +1,17 @@
-//! The options for a schema registry, and the warnings about records that cannot be decoded.
+//! The warnings about records that cannot be decoded.
 
 use std::collections::HashSet;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use clap::Args;
-use thalweg_client::{Client, ConsumedRecord};
+use thalweg_client::ConsumedRecord;
 use thalweg_command::console::Console;
-use thalweg_command::shown_options::file_option;
+use thalweg_command::registry::RegistryArgs;
 use thalweg_command::stderr::note;
-use thalweg_config::BrokerConfig;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::read::Encoding;
 use thalweg_operations::values::printable;
-use thalweg_registry_client::{
-    DecodeError, DecodedParts, DecodedRecord, Decoder, RegistryOptions, SchemaKey,
-};
+use thalweg_registry_client::{DecodeError, DecodedParts, DecodedRecord, Decoder, SchemaKey};
 use tokio::time::timeout;
 
 /// The most warnings of one command. Binary values may seem to have any number of schemas.
@@ -27,99 +22,6 @@ const NOTE_CHECKS_MAX: usize = 10_000;
 
 /// The longest wait for the registry that this note may cause.
 const NOTE_WAIT_MAX: Duration = Duration::from_secs(5);
-
-/// The options of a client command. Their variables are those of the broker's settings.
-#[derive(Debug, Args)]
-pub(crate) struct RegistryArgs {
-    /// The registry with whose schemas Avro, Protobuf and JSON Schema records are decoded into
-    /// JSON: a URL, cluster or off (default: the cluster's, but values and keys that are printed
-    /// into a pipe or a file keep their bytes)
-    #[arg(id = "schema_registry", long = "schema-registry", value_name = "URL")]
-    #[arg(env = "THALWEG_SCHEMA_REGISTRY__URL", hide_env_values = true)]
-    url: Option<String>,
-
-    /// A file with USER:PASSWORD or a bearer token for the registry
-    #[arg(id = "schema_registry_login_file", long = "schema-registry-login-file")]
-    #[arg(value_name = "FILE", env = "THALWEG_SCHEMA_REGISTRY__LOGIN_FILE")]
-    #[arg(requires = "schema_registry")]
-    login_file: Option<PathBuf>,
-
-    /// The CAs that have signed the registry's certificate (default: the CAs of the system)
-    #[arg(id = "schema_registry_ca_file", long = "schema-registry-ca-file")]
-    #[arg(value_name = "FILE", env = "THALWEG_SCHEMA_REGISTRY__CA_FILE")]
-    #[arg(requires = "schema_registry")]
-    ca_file: Option<PathBuf>,
-}
-
-impl RegistryArgs {
-    /// The settings of a broker.
-    pub(crate) fn of(config: &BrokerConfig) -> Self {
-        let settings = config.schema_registry.clone();
-        let url = settings.url.map(|url| url.0);
-        Self { url, login_file: settings.login_file, ca_file: settings.ca_file }
-    }
-
-    /// The words that stand for these options on a command line.
-    pub(crate) fn words(&self) -> Vec<String> {
-        let Some(url) = self.url.clone() else { return Vec::new() };
-        let login = file_option("--schema-registry-login-file", self.login_file.as_deref());
-        let ca = file_option("--schema-registry-ca-file", self.ca_file.as_deref());
-        [vec!["--schema-registry".to_owned(), url], login, ca].concat()
-    }
-
-    /// `None` for the cluster's registry, which needs a client.
-    pub(crate) fn named_decoder(&self) -> Result<Option<Decoder>, Failure> {
-        let url = match self.url.as_deref() {
-            None | Some("cluster") => return Ok(None),
-            Some("off") => return Ok(Some(Decoder::default())),
-            Some(url) => url.to_owned(),
-        };
-        let login_file = self.login_file.clone();
-        let ca_file = self.ca_file.clone();
-        let decoder = Decoder::new(&RegistryOptions { url, login_file, ca_file });
-        decoder.map(Some).map_err(|error| Failure::usage(error.to_string()))
-    }
-
-    pub(crate) fn decoder(&self, client: &Client) -> Result<Decoder, Failure> {
-        Ok(self.named_decoder()?.unwrap_or_else(|| Decoder::of_cluster(client.admin())))
-    }
-
-    pub(crate) fn is_off(&self) -> bool {
-        self.url.as_deref() == Some("off")
-    }
-
-    pub(crate) const fn is_given(&self) -> bool {
-        self.url.is_some()
-    }
-
-    /// `parts` names the parts that the format shows decoded. Its argument says whether those that
-    /// it prints as exact bytes get JSON instead. They do not for a program that has not asked for
-    /// that, because the program may be copying records.
-    pub(crate) fn for_printing(
-        &self,
-        decoder: &Decoder,
-        parts: impl Fn(bool) -> DecodedParts,
-        encoding: Encoding,
-        console: &Console,
-    ) -> WarningDecoder {
-        let decoded =
-            parts(self.is_given() || encoding == Encoding::Readable || console.is_terminal());
-        let on_terminal = parts(true);
-        let kept = DecodedParts {
-            key: on_terminal.key && !decoded.key,
-            value: on_terminal.value && !decoded.value,
-        };
-        let kept_bytes =
-            KeptBytesNote::new(decoder.clone().only(kept), "a pipe or a file", console);
-        let is_surprising = (kept.key || kept.value) && encoding != Encoding::Base64;
-        WarningDecoder {
-            decoder: decoder.clone().only(decoded),
-            kept_bytes: is_surprising.then_some(kept_bytes),
-            encoding,
-            warned: HashSet::new(),
-        }
-    }
-}
 
 /// The encoding of `consume` and `find`. Without the option, only people get readable times.
 pub(crate) fn printed_encoding(
@@ -183,6 +85,34 @@ pub(crate) struct WarningDecoder {
 }
 
 impl WarningDecoder {
+    /// `parts` names the parts that the format shows decoded. Its argument says whether those that
+    /// it prints as exact bytes get JSON instead. They do not for a program that has not asked for
+    /// that, because the program may be copying records.
+    pub(crate) fn for_printing(
+        registry: &RegistryArgs,
+        decoder: &Decoder,
+        parts: impl Fn(bool) -> DecodedParts,
+        encoding: Encoding,
+        console: &Console,
+    ) -> Self {
+        let decoded =
+            parts(registry.is_given() || encoding == Encoding::Readable || console.is_terminal());
+        let on_terminal = parts(true);
+        let kept = DecodedParts {
+            key: on_terminal.key && !decoded.key,
+            value: on_terminal.value && !decoded.value,
+        };
+        let kept_bytes =
+            KeptBytesNote::new(decoder.clone().only(kept), "a pipe or a file", console);
+        let is_surprising = (kept.key || kept.value) && encoding != Encoding::Base64;
+        Self {
+            decoder: decoder.clone().only(decoded),
+            kept_bytes: is_surprising.then_some(kept_bytes),
+            encoding,
+            warned: HashSet::new(),
+        }
+    }
+
     /// Fails if the registry is unavailable: bytes in the place of all JSON would break a pipeline.
     pub(crate) async fn decode(
         &mut self,

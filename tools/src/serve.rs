@@ -35,6 +35,7 @@ use thalweg_broker::{Broker, HttpApi, Retirement};
 use thalweg_client::BrokerId;
 use thalweg_cluster::Image;
 use thalweg_command::console::Console;
+use thalweg_command::registry::RegistryArgs;
 use thalweg_config::{
     Address, BrokerConfig, ConfigSources, HostFacts, LogFormat, TlsMode, is_named_properties,
 };
@@ -46,7 +47,6 @@ use self::beside::InstanceDefaults;
 use self::stop::{StopReason, Watch};
 use self::temporary::TemporaryFolder;
 use crate::logging;
-use crate::schema_registry::RegistryArgs;
 use crate::security::SecurityFolder;
 
 /// Options of `thalweg serve`. Most stand for a setting of the configuration file.

@@ -10,6 +10,7 @@ use futures_util::future::select_all;
 use serde::Serialize;
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
+use thalweg_command::registry::RegistryArgs;
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
 use thalweg_config::Address;
@@ -18,8 +19,6 @@ use thalweg_runtime::transport::PortListener;
 use thalweg_web::{Access, CommandOptions, HttpConnection, Options, PathPrefix};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
-
-use crate::schema_registry::RegistryArgs;
 
 const DEFAULT_PORT: u16 = 9645;
 

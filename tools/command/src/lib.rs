@@ -16,6 +16,7 @@ pub mod mounts;
 pub mod pipe;
 pub mod producer_options;
 pub mod reader;
+pub mod registry;
 pub mod runtime;
 pub mod shown_options;
 pub mod signals;

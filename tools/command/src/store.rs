@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use thalweg_operations::failure::Failure;
-use thalweg_tiering::{Backend, OpenError, StoreOptions};
+use thalweg_tiering::{OpenError, StoreOptions};
 
 const HEADING: &str = "Store of a URL";
 
@@ -59,10 +59,8 @@ impl StoreArgs {
         Ok(url)
     }
 
-    /// The store of `url`, which messages call `url_name`. A URL that passes has no secret, and may
-    /// be shown.
-    pub fn open(&self, url: &str, url_name: &str) -> Result<Backend, Failure> {
-        let options = StoreOptions {
+    pub fn options(&self, url: &str) -> StoreOptions {
+        StoreOptions {
             url: url.to_owned(),
             endpoint: self.store_endpoint.clone(),
             region: self.store_region.clone(),
@@ -75,8 +73,7 @@ impl StoreArgs {
             kms_key: self.store_kms_key.clone(),
             proxy: self.store_proxy.clone(),
             skips_syncs: false,
-        };
-        Backend::open(&options).map_err(|error| refused(&error, url_name))
+        }
     }
 }
 
@@ -84,7 +81,8 @@ fn is_url(text: &str) -> bool {
     text.split_once("://").is_some_and(|(scheme, _)| !scheme.contains('/'))
 }
 
-fn refused(error: &OpenError, url_name: &str) -> Failure {
+/// Names the wrong option as the command line spells it, and the URL as `url_name`.
+pub fn refused(error: &OpenError, url_name: &str) -> Failure {
     let spelled = |option: &str| format!("--store-{}", option.replace('_', "-"));
     let switch = error.switch.map_or_default(|name| format!(" with {}", spelled(name)));
     Failure::usage(match error.option {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use thalweg_command::store::StoreArgs;
+use thalweg_command::store::{StoreArgs, refused};
 use thalweg_operations::failure::Failure;
 use thalweg_tiering::Backend;
 
@@ -51,6 +51,7 @@ impl Location {
     /// shown.
     fn store(&self) -> Result<Option<(&str, Backend)>, Failure> {
         let Some(url) = self.store.url_in(&self.folder)? else { return Ok(None) };
-        Ok(Some((url, self.store.open(url, "the URL of the backup")?)))
+        let opened = Backend::open(&self.store.options(url));
+        Ok(Some((url, opened.map_err(|error| refused(&error, "the URL of the backup"))?)))
     }
 }

@@ -8,6 +8,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Isolation;
 use thalweg_command::connect::Connect;
+use thalweg_command::registry::RegistryArgs;
 use thalweg_operations::read::{
     Encoding, End, EndBefore, IsolationName, ReadRequest, Start, StartFrom,
 };
@@ -15,7 +16,6 @@ use thalweg_operations::values;
 
 use super::format::{CsvArgs, Format};
 use crate::complete;
-use crate::schema_registry::RegistryArgs;
 
 /// The memory for the records of `--last`.
 const NEWEST_BYTES_MAX: usize = 512 * 1024 * 1024;

@@ -50,8 +50,9 @@ impl ConsumeArgs {
         }
         let encoding = printed_encoding(self.encoding, format.is_json(), console);
         let registry = self.registry.decoder(&client)?;
+        let parts = |raw| format.parts(raw);
         let decoder =
-            self.registry.for_printing(&registry, |raw| format.parts(raw), encoding, console);
+            WarningDecoder::for_printing(&self.registry, &registry, parts, encoding, console);
         let mut printer = Printer::new(format, &self.csv, encoding, console)?;
         let request = match &self.group {
             Some(group) => self.request_of(group),

@@ -6,6 +6,7 @@ use indicatif::ProgressBar;
 use thalweg_client::SearchCursor;
 use thalweg_command::connect::Connect;
 use thalweg_command::console::{Console, Paint};
+use thalweg_command::registry::RegistryArgs;
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
 use thalweg_operations::clock::Started;
@@ -21,7 +22,7 @@ use thalweg_registry_client::{DecodedRecord, Decoder};
 use super::conditions::{Conditions, SearchedTopics};
 use super::text;
 use crate::consume::{CsvArgs, Format, HELD_BACK_HINT, Printer, transaction_wait};
-use crate::schema_registry::{RegistryArgs, WarningDecoder, printed_encoding};
+use crate::schema_registry::{WarningDecoder, printed_encoding};
 
 /// Options of `thalweg find`.
 #[derive(Debug, Args)]
@@ -150,7 +151,13 @@ impl FindArgs {
         let hits_max = request.hits_max;
         let encoding = self.encoding(console);
         let parts = |raw| self.format.as_ref().map_or_default(|format| format.parts(raw));
-        let decoder = self.registry.for_printing(&request.decoder, parts, encoding, console);
+        let decoder = WarningDecoder::for_printing(
+            &self.registry,
+            &request.decoder,
+            parts,
+            encoding,
+            console,
+        );
         let printer =
             self.format.clone().map(|format| Printer::new(format, &self.csv, encoding, console));
         let printer = printer.transpose()?;

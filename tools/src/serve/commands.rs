@@ -6,11 +6,10 @@ use std::path::Path;
 
 use thalweg_broker::HttpApi;
 use thalweg_command::context::{CredentialOptions, Mechanism};
+use thalweg_command::registry::RegistryArgs;
 use thalweg_config::{BrokerConfig, Listener, Protocol, TlsMode};
 use thalweg_protocol::access::{ADMIN, ScramHash};
 use thalweg_web::CommandOptions;
-
-use crate::schema_registry::RegistryArgs;
 
 /// Uses the last listener that commands can use. Earlier listeners usually serve a private network,
 /// as in a container.

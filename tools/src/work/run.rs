@@ -24,6 +24,7 @@ use rustix::process::{Resource, getrlimit};
 use thalweg_client::{AdminError, Client, ErrorCode, Job, WorkerBuilder};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
+use thalweg_command::registry::RegistryArgs;
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
 use thalweg_operations::failure::Failure;
@@ -38,7 +39,7 @@ use super::idle_warnings::IdleWarnings;
 use super::join::join;
 use super::process::{JobCommand, ProcessEnd, TERMINATION_GRACE, name_of};
 use crate::complete;
-use crate::schema_registry::{KeptBytesNote, RegistryArgs};
+use crate::schema_registry::KeptBytesNote;
 
 const TIME_LIMIT_MAX: Duration = Duration::from_hours(30 * 24);
 

@@ -62,7 +62,7 @@ const ORDER: &[(&str, &str)] = &[
         "protocol sasl tls verdicts client safeguards config runtime queues operations",
     ),
     ("tools/web", "protocol client units config registry-client operations"),
-    ("tools/command", "tls client tiering launcher operations"),
+    ("tools/command", "tls client config tiering launcher registry-client operations"),
     ("tools/bench", "protocol tls client safeguards config runtime launcher operations command"),
     ("tools/demo", "client safeguards launcher registry-client operations command"),
     (
