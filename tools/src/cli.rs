@@ -17,6 +17,7 @@ use crate::complete::{self, Shell};
 use crate::consume::ConsumeArgs;
 use crate::context_command::ContextCommand;
 use crate::erase::EraseArgs;
+use crate::export::{self, ExportArgs};
 use crate::find::FindArgs;
 use crate::group::GroupCommand;
 use crate::log::LogCommand;
@@ -116,6 +117,8 @@ enum Command {
     ///
     /// All other records keep their offsets, and applications may go on.
     Erase(Box<EraseArgs>),
+    /// Write topics to Parquet files and Iceberg tables
+    Export(ExportArgs),
     /// Publish chosen records again to another topic
     Republish(Box<RepublishArgs>),
     /// List, register, check and import the schemas of the registry
@@ -192,8 +195,12 @@ impl Cli {
 
     /// Parses the arguments of this process. Prints the help or a usage error and exits, if they
     /// ask for that. Fails for an option of another tool that has no clear meaning here.
+    /// For `export`, this process becomes the exporter.
     pub(crate) fn from_arguments() -> Result<Self, Failure> {
         let mut command = Self::definition();
+        if let Some(arguments) = habits::arguments_of("export", &command, std::env::args_os()) {
+            export::become_exporter(&arguments)?;
+        }
         let words = habits::translate(&command, std::env::args_os())?;
         let mut matches = command
             .try_get_matches_from_mut(&words)
@@ -215,6 +222,8 @@ impl Cli {
             Command::Consume(args) => args.run(console),
             Command::Find(args) => args.run(console),
             Command::Erase(args) => args.run(console),
+            // With an exporter, `from_arguments` would not have returned.
+            Command::Export(_) => Err(export::not_installed()),
             Command::Republish(args) => args.run(console),
             Command::Schema(command) => command.run(console),
             Command::Group(command) => command.run(console),

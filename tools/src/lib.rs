@@ -4,8 +4,8 @@
 //! all other commands except `log`, `completions` and `man` use the client library. Exit codes: 0
 //! success, 1 a failed operation, 2 bad usage, 124 the deadline of `consume`.
 //!
-//! `bench` and `demo` are packages of their own. The parts that all commands share are in
-//! `thalweg-command`.
+//! `bench` and `demo` are packages of their own, and `export` is a program of its own. The parts
+//! that all commands share are in `thalweg-command`.
 //!
 //! This is a library only so that it compiles beside the broker: Cargo starts a binary when its
 //! dependencies are complete, but a library as soon as their interfaces are known.
@@ -22,6 +22,7 @@ mod confirm;
 mod consume;
 mod context_command;
 mod erase;
+mod export;
 mod find;
 mod group;
 mod habits;

@@ -11,4 +11,4 @@ mod table;
 mod tests;
 mod translation;
 
-pub(crate) use translation::translate;
+pub(crate) use translation::{arguments_of, translate};

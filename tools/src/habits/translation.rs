@@ -21,20 +21,35 @@ pub(crate) fn translate(
     top: &Command,
     words: impl IntoIterator<Item = OsString>,
 ) -> Result<Vec<OsString>, Failure> {
-    let mut unread: VecDeque<OsString> = words.into_iter().collect();
-    let head = unread.pop_front().into_iter().collect();
-    let mut line = Line {
-        top,
-        command: top,
-        path: String::new(),
-        unread,
-        head,
-        tail: Vec::new(),
-        implied: Vec::new(),
-    };
+    let mut line = Line::new(top, words);
     line.find_command();
     line.translate_options()?;
     Ok(line.into_words())
+}
+
+/// The arguments for another program that runs the command `name`; `None` if the line has another
+/// command. Options before that program's subcommand move behind it. No habit is translated.
+pub(crate) fn arguments_of(
+    name: &str,
+    top: &Command,
+    words: impl IntoIterator<Item = OsString>,
+) -> Option<Vec<OsString>> {
+    let mut line = Line::new(top, words);
+    line.find_command();
+    if line.path != name {
+        return None;
+    }
+    // The head begins with this program, and ends with the name.
+    line.head.pop();
+    let mut options: Vec<OsString> = line.head.split_off(1);
+    while let Some(option) = line.unread.front().and_then(TypedOption::parse) {
+        let own = line.own_option_has_value(&option.name);
+        let known = own.or_else(|| later_option_has_value(top, &option.name));
+        let Some(has_value) = known else { break };
+        options.extend(line.take(option.word_count(has_value)));
+    }
+    let subcommand = line.unread.pop_front();
+    Some(subcommand.into_iter().chain(options).chain(line.unread).collect())
 }
 
 /// A command line during its translation.
@@ -81,6 +96,20 @@ impl TypedOption {
 }
 
 impl<'a> Line<'a> {
+    fn new(top: &'a Command, words: impl IntoIterator<Item = OsString>) -> Self {
+        let mut unread: VecDeque<OsString> = words.into_iter().collect();
+        let head = unread.pop_front().into_iter().collect();
+        Self {
+            top,
+            command: top,
+            path: String::new(),
+            unread,
+            head,
+            tail: Vec::new(),
+            implied: Vec::new(),
+        }
+    }
+
     /// Reads up to the name of the innermost command. Moves the options that only a subcommand
     /// understands behind that name.
     fn find_command(&mut self) {

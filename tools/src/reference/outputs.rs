@@ -11,7 +11,8 @@ use thalweg_operations::{
 use super::commands;
 use crate::migrate::back::PartitionList;
 
-const WITHOUT_JSON: [&str; 2] = ["work", "completions"];
+/// The exporter is another program, whose page describes its JSON.
+const WITHOUT_JSON: [&str; 3] = ["work", "completions", "export"];
 
 pub(super) struct DocumentedOutput {
     pub(super) commands: &'static [&'static str],

@@ -71,9 +71,12 @@ fn page_of_verdicts_is_current() {
     let commands = commands::all();
     let mut parts = Vec::new();
     for (name, codes) in codes_by_command() {
-        let found = commands.iter().find(|(known, _)| known == name);
-        let (_, command) = found.unwrap_or_else(|| panic!("`thalweg {name}` is no command"));
-        assert_eq!(mistakes(&codes, command), [""; 0], "in the codes of `thalweg {name}`");
+        // The exporter is another program, whose options are not known here.
+        if !name.starts_with("export") {
+            let found = commands.iter().find(|(known, _)| known == name);
+            let (_, command) = found.unwrap_or_else(|| panic!("`thalweg {name}` is no command"));
+            assert_eq!(mistakes(&codes, command), [""; 0], "in the codes of `thalweg {name}`");
+        }
         parts.push(format!("\n## thalweg {name}\n"));
         parts.push(table(
             ["code", "records", "effect", "beyond the message"],

@@ -13,6 +13,7 @@ mod deadline;
 mod defaults;
 mod demo;
 mod disk_moves;
+mod exporter;
 mod exports;
 mod exposure;
 mod from_kafka;
