@@ -11,7 +11,7 @@ cd "$(dirname "$0")/.."
 source packaging/image/engine.sh
 
 image=${1:-thalweg:latest}
-compressed_bytes_max=21000000
+compressed_bytes_max=36000000
 # The name of the broker's container, of its volume and of its network.
 name=thalweg-test-$$
 
@@ -88,6 +88,8 @@ produce 9092 first
 expect "kcat produces and consumes with the default addresses" first "$(consume 9092)"
 expect "the user is not root" 65532:65532 "$(inspect '{{.Config.User}}')"
 expect "commands run inside the container" first "$("$engine" exec "$name" thalweg consume events)"
+exported=$("$engine" exec "$name" thalweg export run events --to /tmp/lake)
+expect "the exporter runs inside the container" "events: added 1 row" "$exported"
 "$engine" stop --time 60 "$name" >/dev/null
 expect "process 1 stops in order" "0 1" "$(inspect '{{.State.ExitCode}}') $(count_in_log 'stopped clean')"
 

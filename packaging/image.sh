@@ -3,7 +3,8 @@
 #
 #   packaging/image.sh [--binary FILE] [--name NAME] [TRIPLE]
 #
-#   --binary   a static binary for Linux; without the option, packaging/portable-binary.sh builds it
+#   --binary   a static binary for Linux, with thalweg-export beside it; without the option,
+#              packaging/portable-binary.sh builds both
 #   --name     the name of the image (default: thalweg)
 #   TRIPLE     x86_64-unknown-linux-musl or aarch64-unknown-linux-musl (default: this machine's processor)
 #
@@ -73,20 +74,27 @@ case ${triple:-$(uname -m)} in
 esac
 
 engine=$(find_engine docker podman buildah)
-[ -n "$binary" ] || binary=$("$root/packaging/portable-binary.sh" ${triple:+"$triple"})
-[ -f "$binary" ] || fail "$binary is not a file"
-# An engine reports both mistakes only when the container starts, and without their cause. Byte 18 of an ELF file names its
-# processor, and the path of a loader follows the headers.
-[ "$(od -An -tu1 -j18 -N1 "$binary" | tr -d ' ')" = "$machine" ] || fail "$binary is not a program for $platform"
-if LC_ALL=C grep -aq '/ld-[lm]' <(head -c 4096 "$binary"); then
-    fail "$binary needs shared libraries, and the image has none; packaging/portable-binary.sh builds a static binary"
+if [ -z "$binary" ]; then
+    binary=$("$root/packaging/portable-binary.sh" ${triple:+"$triple"})
+    "$root/packaging/portable-binary.sh" --exporter ${triple:+"$triple"} >/dev/null
 fi
+exporter=$(dirname "$binary")/thalweg-export
+for program in "$binary" "$exporter"; do
+    [ -f "$program" ] || fail "$program is not a file"
+    # An engine reports both mistakes only when the container starts, and without their cause. Byte 18 of an ELF file names its
+    # processor, and the path of a loader follows the headers.
+    [ "$(od -An -tu1 -j18 -N1 "$program" | tr -d ' ')" = "$machine" ] || fail "$program is not a program for $platform"
+    if LC_ALL=C grep -aq '/ld-[lm]' <(head -c 4096 "$program"); then
+        fail "$program needs shared libraries, and the image has none; packaging/portable-binary.sh builds a static binary"
+    fi
+done
 
 umask 022
 context=$(mktemp -d)
 trap 'rm -rf "$context"' EXIT
 prepare_context "$context"
 install -m 755 "$binary" "$context/thalweg"
+install -m 755 "$exporter" "$context/thalweg-export"
 cp "$root/deploy/image/Dockerfile" "$context/"
 
 version=$("$root/packaging/version.sh")

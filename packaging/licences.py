@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints the licences of the crates in the binary for a target: licences.py TRIPLE."""
+"""Prints the licences of the crates in both programs for a target: licences.py TRIPLE."""
 
 import json
 import os
@@ -10,8 +10,8 @@ from collections import defaultdict
 from pathlib import Path
 
 HEAD = """\
-The thalweg binary contains the following works of others. A work that offers a choice of licences,
-as zstd does, is used under a permissive licence.
+The programs thalweg and thalweg-export contain the following works of others. A work that offers a
+choice of licences, as zstd does, is used under a permissive licence.
 
 Rust's standard library: MIT OR Apache-2.0. Copyright The Rust Project Developers.
 musl: MIT. Copyright Rich Felker, et al.
@@ -34,7 +34,8 @@ def licence_texts(crate: Path) -> set[str]:
 def main(target: str) -> None:
     # `cargo metadata` alone would add the crates that only features of the tests need.
     edges = "--edges=normal,no-proc-macro"
-    tree = cargo("tree", "--package=thalweg", edges, "--prefix=none", f"--target={target}")
+    packages = ["--package=thalweg", "--package=thalweg-export"]
+    tree = cargo("tree", *packages, edges, "--prefix=none", f"--target={target}")
     linked = {tuple(line.split()[:2]) for line in tree.splitlines()}
     metadata = json.loads(cargo("metadata", "--format-version=1", f"--filter-platform={target}"))
     crates_by_text = defaultdict(list)

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Makes a tarball, a Debian package and a Python wheel of the portable binary, and their checksums, in target/dist.
+# Makes a tarball, a Debian package and a Python wheel of the portable `thalweg` and `thalweg-export`, and their checksums, in target/dist.
 #
 #   packaging/package.sh                               for this machine's processor
 #   packaging/package.sh aarch64-unknown-linux-musl    for this target
-#   packaging/package.sh --binary FILE [TRIPLE]        with a binary that is built already
+#   packaging/package.sh --binary FILE [TRIPLE]        with a binary that is built already, and thalweg-export beside it
 #
 # Man pages and completions are printed by a binary that runs here. For another processor that is a second build, unless THALWEG
 # names a binary of the same commit. Needs Linux, git, dpkg-deb, and what packaging/portable-binary.sh needs.
@@ -38,8 +38,15 @@ version=$(packaging/version.sh)
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH
 
-[ -n "$binary" ] || binary=$(packaging/portable-binary.sh "$target")
-[ "$(od -An -tx1 -j18 -N1 "$binary")" = " $elf_machine" ] || fail 2 "$binary is no program for $target"
+if [ -z "$binary" ]; then
+    binary=$(packaging/portable-binary.sh "$target")
+    packaging/portable-binary.sh --exporter "$target" >/dev/null
+fi
+exporter=$(dirname "$binary")/thalweg-export
+for program in "$binary" "$exporter"; do
+    [ -f "$program" ] || fail 2 "there is no file $program"
+    [ "$(od -An -tx1 -j18 -N1 "$program")" = " $elf_machine" ] || fail 2 "$program is no program for $target"
+done
 [ "$target" != "$native" ] || generator=$binary
 [ -n "$generator" ] || generator=$(packaging/portable-binary.sh)
 release=$("$generator" --version)
@@ -60,7 +67,8 @@ put() { install -D --mode=644 /dev/stdin "$1"; }
 stage() {
     local doc=$1/share/doc/thalweg unit
     install -D --mode=755 "$binary" "$1/bin/thalweg"
-    for unit in thalweg.service thalweg-migrate.service; do
+    install --mode=755 "$exporter" "$1/bin/thalweg-export"
+    for unit in thalweg.service thalweg-migrate.service thalweg-export.service; do
         sed "s|/usr/bin/thalweg|$2/bin/thalweg|" "packaging/$unit" | put "$1/lib/systemd/system/$unit"
     done
     "$generator" man "$1/share/man/man1"
@@ -72,7 +80,7 @@ stage() {
     put "$doc/copyright" <LICENSE
     gzip -9n <"$licences" | put "$doc/third-party-licences.gz"
     gzip -9n <CHANGELOG.md | put "$doc/changelog.gz"
-    install -D --mode=644 --target-directory="$doc/examples" config/{broker,cluster}.toml packaging/migrate.env
+    install -D --mode=644 --target-directory="$doc/examples" config/{broker,cluster}.toml packaging/{migrate,export}.env
 }
 
 make_tarball() {
@@ -103,7 +111,7 @@ make_debian_package() {
 
 make_tarball
 make_debian_package
-python3 packaging/python/build_wheel.py --compress --licences "$licences" "$binary" "$work" >/dev/null
+python3 packaging/python/build_wheel.py --compress --licences "$licences" --exporter "$exporter" "$binary" "$work" >/dev/null
 # The packages for the other processor stay, unless they are of another version.
 find "$dist" -maxdepth 1 -type f -name 'thalweg[-_]*' ! -name "thalweg[-_]${version}[-_]*" -delete
 mv "$work"/*.tar.gz "$work"/*.deb "$work"/*.whl "$dist"

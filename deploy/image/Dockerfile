@@ -1,4 +1,4 @@
-# The image of Thalweg: the static binary, and the few files that it expects of a system.
+# The image of Thalweg: the two static programs, and the few files that they expect of a system.
 # `make image` (packaging/image.sh) prepares the folders that are copied here, and builds it.
 FROM scratch
 
@@ -10,7 +10,7 @@ LABEL org.opencontainers.image.title="Thalweg" \
 COPY system/ /
 # A new volume takes over the owner of this folder. Group 0 may write, too, for platforms that choose the user at random.
 COPY --chown=65532:0 state/ /var/lib/
-COPY thalweg /usr/bin/thalweg
+COPY thalweg thalweg-export /usr/bin/
 
 # A number, so that Kubernetes can verify `runAsNonRoot`.
 USER 65532:65532

@@ -22,7 +22,7 @@ await() {
 step "the package installs, and starts nothing"
 dpkg --install ./*.deb
 [ "$(state ActiveState) $(state UnitFileState)" = "inactive disabled" ]
-systemd-analyze verify thalweg.service thalweg-migrate.service
+systemd-analyze verify thalweg.service thalweg-migrate.service thalweg-export.service
 man --where thalweg-topic-create
 
 step "the demo runs"
@@ -46,6 +46,14 @@ systemctl stop thalweg-migrate
 [ "$(systemctl show thalweg-migrate --value --property Result)" = success ]
 kill "$source_pid"
 rm /etc/thalweg/migrate.env
+
+step "the exporter's service keeps a table"
+sed 's/^OPTIONS=.*/& --interval 1s/' /usr/share/doc/thalweg/examples/export.env >/etc/thalweg/export.env
+systemctl start thalweg-export
+timeout 60 bash -c 'until thalweg export status events --to /var/lib/thalweg-export --output json | grep -F \"rows\":1,; do sleep 0.1; done'
+systemctl stop thalweg-export
+[ "$(systemctl show thalweg-export --value --property Result)" = success ]
+rm /etc/thalweg/export.env
 
 step "the boot does not wait for the service, but a shutdown does"
 [[ $(state Before) != *multi-user.target* && $(state Before) = *shutdown.target* ]]
@@ -90,6 +98,7 @@ hash -r
 systemctl daemon-reload
 systemctl enable --now thalweg
 has_record
+thalweg export verify events --to /var/lib/thalweg-export
 
 step "the service resolves a name, reads key files, and writes an audit log"
 echo '127.0.0.1 broker.example' >>/etc/hosts

@@ -61,16 +61,18 @@ def record_line(name: str, content: bytes) -> str:
     return f"{name},sha256={digest},{len(content)}\n"
 
 
-def build(binary: bytes, folder: Path, licences: list[Path], compression: int) -> Path:
-    platforms = platforms_of(binary)
+def build(programs: dict[str, bytes], folder: Path, licences: list[Path], compression: int) -> Path:
+    platforms = platforms_of(programs["thalweg"])
+    if any(platforms_of(binary) != platforms for binary in programs.values()):
+        raise ValueError("the exporter is for another platform")
     version = subprocess.check_output([ROOT / "packaging/version.sh"], text=True).strip()
-    program = f"thalweg-{version}.data/scripts/thalweg"
+    scripts = {f"thalweg-{version}.data/scripts/{name}": programs[name] for name in programs}
     info = f"thalweg-{version}.dist-info"
     tags = "".join(f"Tag: py3-none-{platform}\n" for platform in platforms)
     sources = [*sorted(HERE.glob("thalweg/*.py")), HERE / "thalweg/py.typed"]
     files = {
         **{f"thalweg/{source.name}": source.read_bytes() for source in sources},
-        program: binary,
+        **scripts,
         **{f"{info}/licenses/{licence.name}": licence.read_bytes() for licence in licences},
         f"{info}/METADATA": METADATA.format(version=version).encode(),
         f"{info}/WHEEL": (WHEEL + tags).encode(),
@@ -84,7 +86,7 @@ def build(binary: bytes, folder: Path, licences: list[Path], compression: int) -
     with zipfile.ZipFile(wheel, "w") as archive:
         for name, content in files.items():
             entry = zipfile.ZipInfo(name)
-            entry.external_attr = (stat.S_IFREG | (0o755 if name == program else 0o644)) << 16
+            entry.external_attr = (stat.S_IFREG | (0o755 if name in scripts else 0o644)) << 16
             archive.writestr(entry, content, compression)
     return wheel
 
@@ -93,13 +95,16 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("binary", type=Path, help="built from this clone")
     parser.add_argument("folder", type=Path, help="receives the wheel")
+    parser.add_argument("--exporter", type=Path, help="a binary of thalweg-export to pack, too")
     parser.add_argument("--compress", action="store_true", help="slow for a debug build")
     parser.add_argument("--licences", type=Path, help="a file with the dependencies' licences")
     options = parser.parse_args()
     licences = [file for file in (ROOT / "LICENSE", options.licences) if file]
     compression = zipfile.ZIP_DEFLATED if options.compress else zipfile.ZIP_STORED
+    files = {"thalweg": options.binary, "thalweg-export": options.exporter}
     try:
-        print(build(options.binary.read_bytes(), options.folder, licences, compression))
+        programs = {name: file.read_bytes() for name, file in files.items() if file}
+        print(build(programs, options.folder, licences, compression))
     except (OSError, ValueError, struct.error) as error:
         parser.error(f"cannot pack {options.binary}: {error}")
 

@@ -1,8 +1,9 @@
-"""The wheel's name tells the platform of its binary."""
+"""The wheel's name tells the platform of its binary, and the exporter lies beside that binary."""
 
 import struct
 import subprocess
 import sys
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -32,3 +33,18 @@ def test_platform_is_read_from_the_binary(expected: str, tmp_path: Path) -> None
         [sys.executable, SCRIPT, binary, tmp_path], capture_output=True, text=True, timeout=120
     )
     assert expected in (done.stdout if done.returncode == 0 else done.stderr)
+
+
+def test_exporter_lies_beside_the_binary(tmp_path: Path) -> None:
+    binary, exporter = tmp_path / "binary", tmp_path / "exporter"
+    binary.write_bytes(elf(62, segment=1))
+    exporter.write_bytes(elf(62, segment=1))
+    command: list[str | Path] = [sys.executable, SCRIPT, "--exporter", exporter, binary, tmp_path]
+    with zipfile.ZipFile(subprocess.check_output(command, text=True, timeout=120).strip()) as wheel:
+        programs = [entry for entry in wheel.infolist() if entry.external_attr >> 16 & 0o100]
+    names = [entry.filename.split(".data/")[1] for entry in programs]
+    assert names == ["scripts/thalweg", "scripts/thalweg-export"]
+
+    exporter.write_bytes(elf(183, segment=1))
+    refused = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    assert "for another platform" in refused.stderr
