@@ -3,8 +3,11 @@
 CARGO ?= cargo
 # All targets build all packages with the same features, so that no package is compiled twice. Cargo uses the features of the
 # tests only if a test is among the things to build, so BUILD names the smallest test program.
-TEST = $(CARGO) test --workspace --all-features
-BUILD = $(CARGO) build --workspace --all-features --bin thalweg --test tidy
+# Only `test-export` and clippy compile the exporter, with Apache's crates for Parquet and Iceberg.
+PACKAGES = --workspace --exclude thalweg-export --all-features
+TEST = $(CARGO) test $(PACKAGES)
+BUILD = $(CARGO) build $(PACKAGES) --bin thalweg --test tidy
+TEST_EXPORT = THALWEG=$(abspath $(or $(CARGO_TARGET_DIR),target))/debug/thalweg $(CARGO) test --package thalweg-export --all-features
 # How many times as much the random tests do, and from which seed on; see docs/internals/testing.md.
 ifdef N
 export N
@@ -20,10 +23,10 @@ ifdef THREADS
 export TOKIO_WORKER_THREADS := $(THREADS)
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-integration test-slow defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test testcontainers-image testcontainers-test helm-check cross bench bench-all bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-defaults kafka-erased kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker connect diagnoses schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores
+.PHONY: help demo demo-cluster demo-console run test test-integration test-slow test-export defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test testcontainers-image testcontainers-test helm-check cross bench bench-all bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-defaults kafka-erased kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker connect diagnoses schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores
 
 # The targets that a contributor needs, in the order in which `make help` begins with them.
-EVERYDAY := demo run test test-integration test-slow lint fix verify reference book bench
+EVERYDAY := demo run test test-integration test-slow test-export lint fix verify reference book bench
 DESCRIBE = sed -E 's/:.*\#\# /\t/' | expand -t 22
 
 help:
@@ -60,17 +63,21 @@ test-integration: ## the other quick tests: real clusters, Kafka's protocol, the
 test-slow: ## the other tests: long proofs, and those that need root or another program; TESTS='power_cut chaos' selects some
 	@CARGO="$(CARGO)" scripts/slow-tests.sh $(TESTS)
 
+test-export: ## the tests of the exporter, which the other targets do not compile
+	@$(BUILD)
+	$(TEST_EXPORT) -- --include-ignored
+
 defects: ## every planted defect must break its named guarantee, and its control must pass
 	@CARGO="$(CARGO)" scripts/run-tests.sh defect
 	@CARGO="$(CARGO)" scripts/slow-tests.sh defect
 
-verify: test test-integration test-slow lint ## all tests, format, lints, docs; it only reads
+verify: test test-integration test-slow test-export lint ## all tests, format, lints, docs; it only reads
 
 lint: ## format, lints and docs, without the tests
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-features --all-targets -- -D warnings
 	CARGO="$(CARGO)" scripts/client-features.sh
-	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --all-features --quiet
+	RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(PACKAGES) --no-deps --quiet
 	CARGO="$(CARGO)" python3 -B scripts/client-api/check.py
 	CARGO="$(CARGO)" python3 -B scripts/client-api/check_test.py
 	python3 -B benches/report/report_test.py
@@ -91,6 +98,7 @@ fix: ## format, and apply what the lints can mend themselves
 reference: ## rewrite the generated pages of the manual, and config/broker.toml, from the code
 	BLESS=1 $(TEST) --lib --test config --test codecs -- reference:: native::generated \
 		sample_file_matches_the_settings page_has_the_table_of_counterparts
+	BLESS=1 $(TEST_EXPORT) --lib -- reference::
 
 book: ## the manual as a book with search, in target/book; needs Python, and mdBook or micromamba
 	@python3 -B scripts/manual/book.py
@@ -187,7 +195,7 @@ screenshot: ## the README's picture of the console; needs Chromium and Python, a
 release: ## the optimised binary, in target/release
 	$(CARGO) build --release --package thalweg
 
-package: ## a tarball, a Debian package and a Python wheel with a static binary, in target/dist: make package TARGET=aarch64-unknown-linux-musl
+package: ## a tarball, a Debian package and a Python wheel with both static programs, in target/dist: make package TARGET=aarch64-unknown-linux-musl
 	@CARGO="$(CARGO)" packaging/package.sh $(TARGET)
 
 package-check: ## install, run, upgrade and remove those packages in a new Debian; needs root, debootstrap and systemd-nspawn

@@ -317,7 +317,7 @@ row_costs() {
 
 if [[ -z ${S3_MOCK:-} && ${rows[*]} =~ latency|reads|small|link|costs ]]; then
     # The mock only copies bytes, so it needs no optimisation.
-    cargo build --quiet --workspace --all-features --example s3_mock
+    cargo build --quiet --workspace --exclude thalweg-export --all-features --example s3_mock
 fi
 begin_run tiering
 stores=$(mktemp -d "$(realpath "${STORES:-$work}")/stores-XXXXXX")

@@ -11,7 +11,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 check_macos() {
-    scripts/cross/cargo.sh aarch64-apple-darwin clippy --workspace --all-features --all-targets --keep-going -- -D warnings
+    scripts/cross/cargo.sh aarch64-apple-darwin clippy --workspace --exclude thalweg-export --all-features --all-targets --keep-going -- -D warnings
 }
 
 # The demo starts its own binary again, so the kernel must hand arm64 programs to qemu. The rule for that is registered in a
@@ -42,7 +42,7 @@ check_arm64() {
 check_fallbacks() (
     export STORAGE_FALLBACKS=1
     # The same options as `make test`, so that nothing is compiled twice.
-    "${CARGO:-cargo}" test --workspace --all-features --lib --test storage
+    "${CARGO:-cargo}" test --workspace --exclude thalweg-export --all-features --lib --test storage
     make demo demo-cluster
 )
 

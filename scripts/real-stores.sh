@@ -75,6 +75,6 @@ for store in ${STORES:-minio azurite}; do
         *) echo "STORES: expected minio or azurite, but got $store" >&2; exit 2 ;;
     esac
     echo "== $store"
-    "${CARGO:-cargo}" test --workspace --all-features --test tools -- --ignored remote::ways_back erasure::no_mark_stays_with_a_bucket
+    "${CARGO:-cargo}" test --workspace --exclude thalweg-export --all-features --test tools -- --ignored remote::ways_back erasure::no_mark_stays_with_a_bucket
     stop
 done

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the test programs of all packages side by side, and ends with the time that each took.
-# `cargo test` would run them in turn, and leave the cores idle while a program waits.
+# Runs the test programs of all packages but the exporter side by side, and ends with the time that
+# each took. `cargo test` would run them in turn, and leave the cores idle while a program waits.
 #
 #     run-tests.sh --short          the unit tests, and a short proof of each guarantee
 #     run-tests.sh --integration    all other tests that are not ignored, and the docs' examples
@@ -48,7 +48,7 @@ finish() {
 }
 trap finish EXIT
 
-cargo_test() { "${CARGO:-cargo}" test --workspace --all-features "$@"; }
+cargo_test() { "${CARGO:-cargo}" test --workspace --exclude thalweg-export --all-features "$@"; }
 
 # Builds the programs, and prints a line for each: PACKAGE_FOLDER:NAME, a tab, and its path.
 list_programs() {

@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 PATH=$PATH:/usr/sbin:/sbin
 
-tests() { "${CARGO:-cargo}" test --workspace --all-features "$@"; }
+tests() { "${CARGO:-cargo}" test --workspace --exclude thalweg-export --all-features "$@"; }
 
 # Root in a container often lacks these rights.
 has_rights_of_root() {

@@ -40,7 +40,7 @@ class Workspace:
         self.libraries: dict[str, Path] = {}
         self.documented: dict[str, Json] = {}
         output = "--message-format=json-render-diagnostics"
-        for message in cargo("check", "--workspace", "--lib", output):
+        for message in cargo("check", "--workspace", "--exclude=thalweg-export", "--lib", output):
             match message:
                 # A library with a second file was built for a macro or a build script.
                 case {"target": {"kind": [kind, *_]}, "filenames": [file, *others]}:

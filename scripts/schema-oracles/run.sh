@@ -35,7 +35,7 @@ install_python() {
 fetch_jars "$here/pom.xml" "$installed/jars" || fail "$missing"
 install_python
 # The options are those of the Makefile, so that no package is compiled a second time.
-[ -n "${ORACLE:-}" ] || "${CARGO:-cargo}" build --quiet --workspace --all-features --example schema_oracle --test tidy
+[ -n "${ORACLE:-}" ] || "${CARGO:-cargo}" build --quiet --workspace --exclude thalweg-export --all-features --example schema_oracle --test tidy
 export ORACLE=${ORACLE:-target/debug/examples/schema_oracle} CLASSPATH="$installed/jars/*" PYTHONDONTWRITEBYTECODE=1
 for format in "$@"; do
     [ -f "$here/check_$format.py" ] || fail "expected avro, protobuf or json, found $format"

@@ -31,7 +31,7 @@ record() {
 }
 
 replay() {
-    local tests=("${CARGO:-cargo}" test --quiet --workspace --all-features --test broker --)
+    local tests=("${CARGO:-cargo}" test --quiet --workspace --exclude thalweg-export --all-features --test broker --)
     [ -z "${BROKER_TESTS:-}" ] || tests=("$BROKER_TESTS")
     KAFKA_SCRIPTS=$transcripts "${tests[@]}" kafka::replay
     echo "Kafka diff: passed"

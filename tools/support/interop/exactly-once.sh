@@ -111,7 +111,7 @@ for application in $applications; do
         { echo "exactly once: APPLICATIONS names \"$application\"; allowed are example, streams, connect and flink" >&2; exit 2; }
 done
 { fetch_kafka && fetch_jars tools/support/interop/exactly-once/pom.xml "$flink_jars"; } || { echo "exactly once: did not run: $missing" >&2; exit 1; }
-[[ -n ${THALWEG:-} && -n ${EXAMPLE:-} ]] || cargo build --quiet --workspace --all-features --bin thalweg --example copy_exactly_once
+[[ -n ${THALWEG:-} && -n ${EXAMPLE:-} ]] || cargo build --quiet --workspace --exclude thalweg-export --all-features --bin thalweg --example copy_exactly_once
 
 rm -rf "$results"
 mkdir -p "$results"

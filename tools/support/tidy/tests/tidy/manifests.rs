@@ -66,6 +66,11 @@ const ORDER: &[(&str, &str)] = &[
     ("tools/bench", "protocol tls client safeguards config runtime launcher operations command"),
     ("tools/demo", "client safeguards launcher registry-client operations command"),
     (
+        "tools/export",
+        "protocol tls schema-formats verdicts client safeguards units tiering registry-client \
+         operations command",
+    ),
+    (
         "tools",
         "protocol sasl tls verdicts client safeguards units storage config problems runtime \
          metrics tiering groups cluster auth service broker launcher registry-client operations \
