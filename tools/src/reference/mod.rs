@@ -10,5 +10,6 @@ mod metrics;
 mod outputs;
 mod page;
 mod problems;
+mod sections;
 mod settings;
 mod verdicts;

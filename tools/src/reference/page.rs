@@ -1,4 +1,5 @@
-//! A page of `docs/reference` with a generated region, and the Markdown in that region.
+//! A page of `docs/reference` with a generated region, and the Markdown in that region. The
+//! exporter's tests compile this file, too.
 
 use std::fs;
 use std::ops::Range;
@@ -12,8 +13,9 @@ pub(super) struct ReferencePage {
 
 impl ReferencePage {
     pub(super) fn read(name: &str) -> Self {
-        let path =
-            Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../docs/reference/{name}.md"));
+        let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+        let root = folders.find(|folder| folder.join("docs").is_dir()).expect("the manual");
+        let path = root.join(format!("docs/reference/{name}.md"));
         let text = fs::read_to_string(&path).unwrap();
         let marker = format!("<!-- generated: {name} -->\n");
         let start = text.find(&marker).expect("the marker before the region") + marker.len();
