@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use indicatif::ProgressBar;
 use thalweg_client::{Client, TimestampMs};
+use thalweg_command::confirm::{agree, as_previewed, ask};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::registry::RegistryArgs;
@@ -25,7 +26,6 @@ use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Code, Handling, Verdict};
 
 use crate::accept::{Accept, HasCodes};
-use crate::confirm::{agree, as_previewed, ask};
 use crate::find::{Conditions, SearchedTopics};
 
 /// The pause between two requests for the progress.

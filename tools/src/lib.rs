@@ -18,7 +18,6 @@ mod client_command;
 mod client_settings;
 mod cluster;
 mod complete;
-mod confirm;
 mod consume;
 mod context_command;
 mod erase;

@@ -7,6 +7,7 @@
 //! package.
 
 pub mod broker;
+pub mod confirm;
 pub mod connect;
 pub mod console;
 pub mod context;

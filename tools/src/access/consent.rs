@@ -2,11 +2,10 @@
 
 use clap::Args;
 use thalweg_client::Admin;
+use thalweg_command::confirm::{as_previewed, ask, can_ask};
 use thalweg_command::console::Console;
 use thalweg_operations::access::{Restriction, RestrictionPreview};
 use thalweg_operations::failure::Failure;
-
-use crate::confirm::{as_previewed, ask, can_ask};
 
 #[derive(Debug, Args)]
 pub(super) struct ConsentArgs {

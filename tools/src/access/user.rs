@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::Admin;
+use thalweg_command::confirm::{agree, as_previewed};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
@@ -23,7 +24,6 @@ use super::change::{noted, print_acls};
 use super::consent::{ConsentArgs, in_words};
 use super::password::PasswordArgs;
 use crate::complete;
-use crate::confirm::{agree, as_previewed};
 
 /// The subcommands of `thalweg user`.
 #[derive(Debug, Subcommand)]

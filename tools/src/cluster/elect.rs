@@ -5,6 +5,7 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::admin::LeaderChoice;
 use thalweg_client::{Admin, AdminError, BrokerId, DescribedPartition, ErrorCode};
+use thalweg_command::confirm::{agree, as_previewed};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
@@ -12,7 +13,6 @@ use thalweg_operations::{Fingerprint, Preview};
 use thalweg_protocol::TopicId;
 
 use crate::complete;
-use crate::confirm::{agree, as_previewed};
 
 /// Options of `thalweg cluster elect`.
 #[derive(Debug, Args)]

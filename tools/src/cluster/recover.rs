@@ -7,13 +7,13 @@ use clap::Args;
 use serde::Serialize;
 use thalweg_broker::{CopiedMetadata, NewCluster, StoppedBroker};
 use thalweg_client::TimestampMs;
+use thalweg_command::confirm::ask;
 use thalweg_command::console::Console;
 use thalweg_config::BrokerConfig;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{self, count, grouped};
 use thalweg_units::timestamp;
 
-use crate::confirm::ask;
 use crate::serve;
 
 const KEEPS_ID: &str = "warning: --unsafe-alone keeps the cluster's id. If the other brokers still run anywhere, they stop as soon \

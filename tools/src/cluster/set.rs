@@ -5,14 +5,13 @@ use clap_complete::ArgValueCandidates;
 use clap_complete::engine::CompletionCandidate;
 use serde::Serialize;
 use thalweg_client::admin::{AlterCluster, ClusterSetting};
+use thalweg_command::confirm::consent_to_losses;
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_config::Defaults;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::{topics, values};
-
-use crate::confirm::consent_to_losses;
 
 /// The names for completion. Only the controller decides which names and values are valid.
 const KEYS: [&str; 4] =

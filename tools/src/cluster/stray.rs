@@ -9,6 +9,7 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::admin::{StrayId, StrayReplica, TopicListing};
 use thalweg_client::{Admin, BrokerId, TopicId};
+use thalweg_command::confirm::{as_previewed, confirm};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
@@ -16,7 +17,6 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::{Fingerprint, Preview, values};
 
 use crate::complete;
-use crate::confirm::{as_previewed, confirm};
 
 /// Options of `thalweg cluster stray`.
 #[derive(Debug, Args)]

@@ -5,13 +5,12 @@ use serde::Serialize;
 use thalweg_client::Admin;
 use thalweg_client::admin::ClusterUpgrade;
 use thalweg_cluster::SHARE_DISKS;
+use thalweg_command::confirm::{as_previewed, ask, can_ask};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_config::{Defaults, TRASH_MS};
 use thalweg_operations::failure::Failure;
 use thalweg_operations::{Fingerprint, Preview};
-
-use crate::confirm::{as_previewed, ask, can_ask};
 
 /// Options of `thalweg cluster upgrade`.
 #[derive(Debug, Args)]

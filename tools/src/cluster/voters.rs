@@ -4,13 +4,12 @@ use clap::Args;
 use serde::Serialize;
 use thalweg_client::admin::{ClusterOverview, DescribedVoter, VoterChoice, Voters};
 use thalweg_client::{Admin, BrokerId};
+use thalweg_command::confirm::ask;
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
 use thalweg_operations::broker_state::BrokerState;
 use thalweg_operations::failure::Failure;
-
-use crate::confirm::ask;
 
 /// Options of `thalweg cluster voters`.
 #[derive(Debug, Args)]

@@ -1,6 +1,6 @@
 //! The options that choose topics and records, for `thalweg find` and `thalweg erase`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use bytes::Bytes;
 use clap::Args;
@@ -9,7 +9,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::find::{self, FieldTest, FindRequest, SearchKey};
 use thalweg_operations::read::{EndBefore, StartFrom};
 use thalweg_operations::topics::{ChosenTopics, TopicRegex};
-use thalweg_operations::{text, values};
+use thalweg_operations::values;
 use thalweg_registry_client::Decoder;
 
 use crate::complete;
@@ -94,7 +94,7 @@ pub(crate) struct Conditions {
 impl Conditions {
     /// The search, still without its topic.
     pub(crate) fn request(&self, decoder: Decoder) -> Result<FindRequest, Failure> {
-        let listed = self.keys_file.as_deref().map(read_keys).transpose()?;
+        let listed = self.keys_file.as_deref().map(SearchKey::of_file).transpose()?;
         let binary = self.key_base64.clone().map(SearchKey::Bytes);
         Ok(FindRequest {
             key: self.key.clone().map(SearchKey::Text).or(binary).or(listed),
@@ -109,9 +109,4 @@ impl Conditions {
             ..FindRequest::new("")
         })
     }
-}
-
-fn read_keys(path: &Path) -> Result<SearchKey, Failure> {
-    SearchKey::of_lines(&text::read_file(path)?)
-        .ok_or_else(|| Failure::usage(format!("{} has no key", text::name(path))))
 }

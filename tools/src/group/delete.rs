@@ -2,6 +2,7 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_command::confirm::{as_previewed, confirm};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
@@ -11,7 +12,6 @@ use thalweg_operations::values::{count, printable};
 
 use super::kinds::Kinds;
 use crate::complete;
-use crate::confirm::{as_previewed, confirm};
 
 /// Options of `thalweg group delete`.
 #[derive(Debug, Args)]

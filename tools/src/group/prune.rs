@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{ArgGroup, Args};
+use thalweg_command::confirm::ask;
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
@@ -11,8 +12,6 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{PruneFilter, Pruning, behind};
 use thalweg_operations::trash;
 use thalweg_operations::values::{self, count};
-
-use crate::confirm::ask;
 
 /// Options of `thalweg group prune`.
 #[derive(Debug, Args)]

@@ -9,6 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Admin;
+use thalweg_command::confirm::{as_previewed, ask};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::stderr;
@@ -25,7 +26,6 @@ use thalweg_verdicts::table;
 use super::options::{SourceArgs, with_copiers};
 use crate::accept::{Accept, HasCodes};
 use crate::complete;
-use crate::confirm::{as_previewed, ask};
 
 /// The most topics that a message names.
 const NAMED_MAX: usize = 5;

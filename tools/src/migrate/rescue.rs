@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Offset;
+use thalweg_command::confirm::ask;
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::signals::EndSignals;
@@ -19,7 +20,6 @@ use thalweg_verdicts::table;
 use super::options::SourceArgs;
 use crate::accept::{Accept, HasCodes};
 use crate::complete;
-use crate::confirm::ask;
 
 /// Options of `thalweg migrate rescue`.
 #[derive(Debug, Args)]

@@ -3,6 +3,7 @@
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
+use thalweg_command::confirm::{as_previewed, ask_about, consent_to_losses};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
@@ -14,7 +15,6 @@ use thalweg_operations::{Warned, values};
 
 use super::target::QueueNameArgs;
 use crate::complete;
-use crate::confirm::{as_previewed, ask_about, consent_to_losses};
 
 /// Options of `thalweg queue create`.
 #[derive(Debug, Args)]

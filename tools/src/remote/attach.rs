@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use thalweg_client::Admin;
+use thalweg_command::confirm::{as_previewed, ask};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::stderr::note;
@@ -13,7 +14,6 @@ use thalweg_verdicts::Code;
 use thalweg_verdicts::table;
 
 use crate::accept::{Accept, HasCodes};
-use crate::confirm::{as_previewed, ask};
 
 const STILL_WORKING: &str = "still working: the attach first reads all objects whose records it may delete on the disks. \
     To skip that, copy the data folders, and use --accept-unread";

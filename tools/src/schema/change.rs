@@ -3,6 +3,7 @@
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
+use thalweg_command::confirm::{agree, as_previewed};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
@@ -13,7 +14,6 @@ use thalweg_operations::values::count;
 use thalweg_registry_client::{Registry, VersionName};
 
 use crate::complete;
-use crate::confirm::{agree, as_previewed};
 
 /// Options of `thalweg schema set`.
 #[derive(Debug, Args)]

@@ -3,6 +3,7 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{Admin, DescribedTopic};
+use thalweg_command::confirm::consent_to_losses;
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
@@ -10,7 +11,6 @@ use thalweg_operations::topics::{self, Factor, TopicChange, TopicDone, insync_re
 use thalweg_operations::values;
 
 use crate::complete;
-use crate::confirm::consent_to_losses;
 
 /// Options of `thalweg topic alter`.
 #[derive(Debug, Args)]

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueHint};
 use serde::Serialize;
 use thalweg_client::Admin;
+use thalweg_command::confirm::{ask, consent_to, is_as_shown, unknown_losses};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::access::{self, ShownAcl, group_quota_warning};
@@ -20,7 +21,6 @@ use super::plan::CheckedChanges;
 use super::rule_difference::RuleChange;
 use super::unlisted::{KeptEntry, UnlistedArgs};
 use super::wanted::{self, TopicFile};
-use crate::confirm::{ask, consent_to, is_as_shown, unknown_losses};
 
 /// Options of `thalweg topic apply`.
 #[derive(Debug, Args)]

@@ -5,6 +5,7 @@ use std::cell::Cell;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{Admin, Offset, StartAt};
+use thalweg_command::confirm::{agree, as_previewed, ask, ask_about, can_ask, confirm};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
@@ -18,7 +19,6 @@ use thalweg_operations::topics::{
 use thalweg_operations::{trash, values};
 
 use crate::complete;
-use crate::confirm::{agree, as_previewed, ask, ask_about, can_ask, confirm};
 
 /// Options of `thalweg topic delete`.
 #[derive(Debug, Args)]

@@ -4,6 +4,7 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::admin::TransactionState;
+use thalweg_command::confirm::{as_previewed, ask};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::clock::wall_clock;
@@ -11,7 +12,6 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::transactions::ShownTransaction;
 
 use crate::complete;
-use crate::confirm::{as_previewed, ask};
 
 /// Options of `thalweg transaction abort`.
 #[derive(Debug, Args)]

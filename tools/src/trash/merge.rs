@@ -4,6 +4,7 @@ use std::cell::RefCell;
 
 use futures_util::TryFutureExt;
 use thalweg_client::Admin;
+use thalweg_command::confirm::consent_to_losses;
 use thalweg_command::console::Console;
 use thalweg_command::signals::EndSignals;
 use thalweg_migration::{Merge, MergeStage};
@@ -11,7 +12,6 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::trash::{MergedTopic, TrashEntry};
 use thalweg_operations::values;
 
-use crate::confirm::consent_to_losses;
 use crate::migrate::StatusLine;
 
 const REPEAT: &str = "the newer topic keeps the name, and the same command continues the merge";

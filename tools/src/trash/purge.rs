@@ -2,6 +2,7 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_command::confirm::{as_previewed, confirm};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_operations::failure::Failure;
@@ -9,7 +10,6 @@ use thalweg_operations::trash::{self, TrashEntry};
 use thalweg_operations::values;
 
 use crate::complete;
-use crate::confirm::{as_previewed, confirm};
 
 /// Options of `thalweg trash purge`.
 #[derive(Debug, Args)]

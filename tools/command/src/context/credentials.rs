@@ -293,7 +293,7 @@ pub fn read_password(path: &Path) -> Result<String, Failure> {
 }
 
 /// A token never contains white space.
-fn read_token(path: &Path) -> Result<String, Failure> {
+pub fn read_token(path: &Path) -> Result<String, Failure> {
     Ok(read_secret(path)?.trim().to_owned())
 }
 

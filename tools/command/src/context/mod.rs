@@ -10,6 +10,6 @@ mod owners;
 
 pub use adopt::{Adoption, ClusterContext, adopt, adopt_for_cluster};
 pub use credentials::{
-    CredentialOptions, LoginSecret, Mechanism, Prompt, TokenFile, read_password,
+    CredentialOptions, LoginSecret, Mechanism, Prompt, TokenFile, read_password, read_token,
 };
 pub use file::{Context, Contexts, in_use, names};

@@ -28,9 +28,9 @@ pub enum ChosenRecords {
 /// Consecutive offsets of a partition, written as `2/4711` or `2/4711-4720`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PositionRange {
-    pub(super) partition: i32,
+    pub partition: i32,
     /// Not empty.
-    pub(super) offsets: Range<Offset>,
+    pub offsets: Range<Offset>,
 }
 
 impl FromStr for PositionRange {

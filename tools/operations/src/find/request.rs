@@ -1,6 +1,7 @@
 //! The description of a search.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -10,7 +11,8 @@ use thalweg_client::{Client, Isolation, RecordFilter, SearchBuilder, SearchCurso
 use thalweg_registry_client::Decoder;
 
 use super::field::FieldTest;
-use crate::values;
+use crate::failure::Failure;
+use crate::{text, values};
 
 /// The whole key to search for.
 #[derive(Clone, Debug)]
@@ -31,6 +33,12 @@ impl SearchKey {
             return Some(Self::Text((*first).to_owned()));
         }
         Some(Self::AnyOf(keys.into_iter().map(|key| key.to_owned().into()).collect()))
+    }
+
+    /// The same for a file, or for standard input.
+    pub fn of_file(path: &Path) -> Result<Self, Failure> {
+        Self::of_lines(&text::read_file(path)?)
+            .ok_or_else(|| Failure::usage(format!("{} has no key", text::name(path))))
     }
 }
 
@@ -138,7 +146,7 @@ impl FindRequest {
     }
 
     /// Whether a condition has no text, as if it came from an unset variable.
-    pub(crate) fn has_empty_condition(&self) -> bool {
+    pub fn has_empty_condition(&self) -> bool {
         let filter = self.filter();
         filter.key.as_ref().is_some_and(Bytes::is_empty)
             || filter.texts.iter().chain(&filter.key_part).any(String::is_empty)

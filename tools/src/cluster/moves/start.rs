@@ -12,6 +12,7 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::admin::{DescribedMove, MovedPartition, PartitionMove};
 use thalweg_client::{Admin, BrokerId, DescribedPartition, DescribedTopic};
+use thalweg_command::confirm::{as_previewed, ask};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::table::Table;
@@ -24,7 +25,6 @@ use super::folders::FolderOrder;
 use super::plan_file::{self, EXAMPLE, Placement};
 use super::watch::{Remaining, WaitLimit};
 use crate::complete;
-use crate::confirm::{as_previewed, ask};
 
 /// The most refusals that an error names; it counts the others.
 const REFUSALS_MAX: usize = 10;

@@ -2,14 +2,15 @@
 
 use std::io::{self, BufRead};
 
-use thalweg_command::console::Console;
 use thalweg_operations::Preview;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::topics::Losses;
 
+use crate::console::Console;
+
 /// Calls `ask` with the `first` preview, and makes the preview `again` after the answer. Asks anew
 /// while the two differ. Returns the newest preview, to which the consent applies.
-pub(crate) async fn as_previewed<P: Preview, F: Future<Output = Result<P, Failure>>>(
+pub async fn as_previewed<P: Preview, F: Future<Output = Result<P, Failure>>>(
     console: &Console,
     first: P,
     again: impl Fn() -> F,
@@ -30,7 +31,7 @@ pub(crate) async fn as_previewed<P: Preview, F: Future<Output = Result<P, Failur
 }
 
 /// Tells the user if the preview has changed since the question.
-pub(crate) fn is_as_shown<P: Preview>(console: &Console, shown: &P, current: &P) -> bool {
+pub fn is_as_shown<P: Preview>(console: &Console, shown: &P, current: &P) -> bool {
     let is_same = current.fingerprint() == shown.fingerprint();
     if !is_same {
         console.note(
@@ -42,7 +43,7 @@ pub(crate) fn is_as_shown<P: Preview>(console: &Console, shown: &P, current: &P)
 }
 
 /// Like [`consent_to`], but the answer applies only to the losses that were shown.
-pub(crate) async fn consent_to_losses<F: Future<Output = Result<Losses, Failure>>>(
+pub async fn consent_to_losses<F: Future<Output = Result<Losses, Failure>>>(
     console: &Console,
     find: impl Fn() -> F,
     is_settled: bool,
@@ -62,17 +63,12 @@ pub(crate) async fn consent_to_losses<F: Future<Output = Result<Losses, Failure>
 }
 
 /// Asks the user to type the name of the item to delete.
-pub(crate) fn confirm(
-    console: &Console,
-    what: &str,
-    thing: &str,
-    name: &str,
-) -> Result<(), Failure> {
+pub fn confirm(console: &Console, what: &str, thing: &str, name: &str) -> Result<(), Failure> {
     agree(console, &format!("This deletes {what}, for good."), thing, name)
 }
 
 /// Asks a yes-or-no question. Any answer except yes is an error.
-pub(crate) fn ask(console: &Console, question: &str) -> Result<(), Failure> {
+pub fn ask(console: &Console, question: &str) -> Result<(), Failure> {
     if !can_ask(console) {
         return Err(Failure::usage(format!("no terminal to confirm on; use --yes. {question}")));
     }
@@ -86,7 +82,7 @@ pub(crate) fn ask(console: &Console, question: &str) -> Result<(), Failure> {
 }
 
 /// Prints the losses by a change, and asks whether to make it. Without any, asks nothing.
-pub(crate) fn ask_about(console: &Console, losses: &[String]) -> Result<(), Failure> {
+pub fn ask_about(console: &Console, losses: &[String]) -> Result<(), Failure> {
     if losses.is_empty() {
         return Ok(());
     }
@@ -100,7 +96,7 @@ pub(crate) fn ask_about(console: &Console, losses: &[String]) -> Result<(), Fail
 
 /// Gets the consent to the `losses` of a change. With `is_settled`, which stands for `--yes` or a
 /// dry run, it only names them, and a failed check stops nothing.
-pub(crate) fn consent_to(
+pub fn consent_to(
     console: &Console,
     losses: Result<Vec<String>, Failure>,
     is_settled: bool,
@@ -115,23 +111,18 @@ pub(crate) fn consent_to(
 }
 
 /// Stands for the losses if their check has failed.
-pub(crate) fn unknown_losses(failure: Failure) -> Vec<String> {
+pub fn unknown_losses(failure: Failure) -> Vec<String> {
     vec![format!("The losses are not known: {}", failure.without_hints().into_text())]
 }
 
 /// Whether there is a terminal for a question and its answer.
-pub(crate) fn can_ask(console: &Console) -> bool {
+pub fn can_ask(console: &Console) -> bool {
     console.errors_are_terminal() && io::IsTerminal::is_terminal(&io::stdin())
 }
 
 /// Prints the consequences and asks for the item's name. Fails without a terminal, or if another
 /// text is entered.
-pub(crate) fn agree(
-    console: &Console,
-    consequence: &str,
-    thing: &str,
-    name: &str,
-) -> Result<(), Failure> {
+pub fn agree(console: &Console, consequence: &str, thing: &str, name: &str) -> Result<(), Failure> {
     if !can_ask(console) {
         return Err(Failure::usage(format!("no terminal to confirm on; use --yes. {consequence}")));
     }
