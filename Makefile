@@ -23,7 +23,7 @@ ifdef THREADS
 export TOKIO_WORKER_THREADS := $(THREADS)
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-integration test-slow test-export defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test testcontainers-image testcontainers-test helm-check cross bench bench-all bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-defaults kafka-erased kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker connect diagnoses schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores
+.PHONY: help demo demo-cluster demo-console run test test-integration test-slow test-export defects verify lint fix examples reference sim flips damage sim-cluster sim-seed sim-quorum chaos month failover memory upgrade-test isr-model book words release package package-check image image-test testcontainers-image testcontainers-test helm-check cross bench bench-all bench-hostile audit dump-tool metrics-check browser-test oidc-check api-check screenshot fuzz fuzz-guided kafka-oracle kafka-diff kafka-clients kafka-defaults kafka-erased kafka-record kafka-tools kafka-suite franz-go migrate mirror-maker connect diagnoses schema-registry exactly-once standby-kills queue-kills trash-clients registry-kills tiering-kills real-stores tables
 
 # The targets that a contributor needs, in the order in which `make help` begins with them.
 EVERYDAY := demo run test test-integration test-slow test-export lint fix verify reference book bench
@@ -227,11 +227,11 @@ bench: release ## what this machine can do, and what a broker makes of it
 		echo; target/release/thalweg bench $$workload --embedded --record-size 1024 --duration 10s || exit 1; \
 	done
 
-bench-all: $(if $(THALWEG),,release) ## measure one build, and write every table of docs/reference/benchmarks.md; 90 minutes on a quiet machine; TRIAL=1 only tries the scripts
+bench-all: $(if $(THALWEG),,release) ## measure one build, and write every table of docs/reference/benchmarks.md; 100 minutes on a quiet machine; TRIAL=1 only tries the scripts
 	@python3 -B benches/report/measure_all.py
 
 # The first lines of each script say what it measures, and which time, disk and programs it needs.
-BENCHMARKS := workloads peers starts scale background moves tiering migration partitions search registry http interfaces rust-client erasure
+BENCHMARKS := workloads peers starts scale background moves tiering migration tables partitions search registry http interfaces rust-client erasure
 .PHONY: $(BENCHMARKS:%=bench-%)
 $(BENCHMARKS:%=bench-%): bench-%:
 	@benches/$*.sh
@@ -304,3 +304,6 @@ tiering-kills: ## four clients read ten times what three brokers' disks hold, af
 
 real-stores: ## the drill, each way back of tiered storage and an erasure against MinIO and Azurite; needs micromamba, Node and OpenSSL
 	@scripts/real-stores.sh
+
+tables: ## DuckDB, pyiceberg and Java read what two exporters wrote through kills; needs Java, Maven and micromamba; PLACES=folder selects one
+	@tools/support/interop/tables.sh $(PLACES)

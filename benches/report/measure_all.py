@@ -1,6 +1,6 @@
 """Measures one build, and writes the page of benchmarks, the chart and the README's figures.
 
-    make bench-all                         the sections that this build lacks; about 90 minutes
+    make bench-all                         the sections that this build lacks; about 100 minutes
     make bench-all THALWEG=PATH            this binary instead of a new release build
     make bench-all SECTIONS='kafka nats'   these sections, also if they were measured before
     make bench-all TRIAL=1                 tiny runs that only show whether the scripts work
@@ -28,8 +28,8 @@ QUIET_WAIT_SECONDS = 60
 SECTION_SECONDS_MAX = 30 * 60
 # The caller's variables that would change what a script measures, or reach another broker.
 SCRIPT_SETTINGS = re.compile(
-    r"THALWEG_.*|ROWS|ROUNDS|ROUND_MS|RECORDS|PEER|CLIENTS|TLS|WARM_UPS_MAX|RATES|SIDES|COUNTS"
-    r"|CONGESTION|LINK|HAS_NAMESPACE|PARTITIONS|MB|MIB|SIZE|LENGTH|IOPS"
+    r"THALWEG_(?!EXPORT$).*|ROWS|ROUNDS|ROUND_MS|RECORDS|PEER|CLIENTS|TLS|WARM_UPS_MAX|RATES|SIDES"
+    r"|COUNTS|COMMITS|CONGESTION|LINK|HAS_NAMESPACE|PARTITIONS|MB|MIB|SIZE|LENGTH|IOPS"
     r"|STORES|INPUTS|SHRINK|OFFSETS|BEFORE|(AGE|IDLE|LATENCY|LOAD|PEAK|WATCH)_SECONDS"
 )
 

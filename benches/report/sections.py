@@ -81,6 +81,7 @@ SECTIONS = [
     Section("tiering", "tiering.sh", 5, trial="MIB=20 ROUND_MS=300"),
     Section("registry", "registry.sh", 3, trial="VERSIONS=500 MEGABYTES=1"),
     Section("migration", "migration.sh", 3, trial="MIB=200 LENGTH=1"),
+    Section("tables", "tables.sh", 7, trial="RECORDS=50000 COMMITS=100"),
     Section("search", "search.sh", 2, trial="SIZE=128MiB"),
     Section("http", "http.sh", 1, trial="MB=1 PARTITIONS=20"),
     Section("interfaces", "interfaces.sh", 3, trial="SHRINK=100 IDLE_SECONDS=3"),
