@@ -1,0 +1,161 @@
+//! Copies the rows of data files into a new file that has the table's current columns.
+//!
+//! Columns are matched by their ids at every depth. A column that a file lacks is null, and a
+//! narrower type is widened. So files of any two schemas of a table can be merged.
+
+use std::collections::HashMap;
+use std::fmt::Display;
+use std::sync::Arc;
+
+use arrow_array::cast::AsArray;
+use arrow_array::{
+    Array, ArrayRef, BooleanArray, ListArray, MapArray, RecordBatch, StructArray, new_null_array,
+};
+use arrow_cast::{CastOptions, cast_with_options};
+use arrow_schema::{ArrowError, DataType, Field, Fields};
+use arrow_select::filter::filter_record_batch;
+use bytes::Bytes;
+use iceberg::spec::DataFile;
+use parquet::arrow::arrow_reader::{ParquetRecordBatchReader, ParquetRecordBatchReaderBuilder};
+use parquet::arrow::{PARQUET_FIELD_ID_META_KEY, ProjectionMask};
+use parquet::file::metadata::{ColumnChunkMetaData, RowGroupMetaData};
+use thalweg_operations::failure::Failure;
+use tokio::task::spawn_blocking;
+
+use crate::rows::{ParquetFile, ParquetWriter};
+use crate::table::Table;
+
+/// The average size of a decoded batch. A small file may decode to gigabytes.
+const BATCH_BYTES: i64 = 2 << 20;
+const BATCH_ROWS_MAX: usize = 1024;
+
+/// A data file in memory that is being written.
+pub(super) struct RewrittenFile {
+    writer: ParquetWriter,
+}
+
+impl RewrittenFile {
+    pub(super) fn new(table: &Table) -> Result<Self, Failure> {
+        Ok(Self { writer: ParquetWriter::new(Arc::clone(table.schema()))? })
+    }
+
+    /// Adds the rows of `source`, except those with the sorted indexes `left_out`.
+    pub(super) async fn copy(
+        mut self,
+        table: &Table,
+        source: &DataFile,
+        left_out: Vec<usize>,
+    ) -> Result<Self, Failure> {
+        let bytes = table.read(source.file_path()).await?;
+        let source = source.clone();
+        let copy = move || self.write(&source, bytes, &left_out).map(|()| self);
+        spawn_blocking(copy).await.map_err(Failure::from_error)?
+    }
+
+    pub(super) async fn finish(self) -> Result<ParquetFile, Failure> {
+        spawn_blocking(|| self.writer.finish()).await.map_err(Failure::from_error)?
+    }
+
+    fn write(
+        &mut self,
+        source: &DataFile,
+        bytes: Bytes,
+        left_out: &[usize],
+    ) -> Result<(), Failure> {
+        let schema = self.writer.arrow_schema();
+        let failed = |error: ArrowError| unreadable(source, error);
+        let mut rows = 0;
+        for batch in batches(bytes, None).map_err(failed)? {
+            let stored = StructArray::from(batch.map_err(failed)?);
+            let indexes = rows..rows + stored.len();
+            rows = indexes.end;
+            let mut batch: RecordBatch =
+                with_fields(&stored, schema.fields()).map_err(failed)?.into();
+            if !left_out.is_empty() {
+                let is_kept = |index| Some(left_out.binary_search(&index).is_err());
+                let kept: BooleanArray = indexes.map(is_kept).collect();
+                batch = filter_record_batch(&batch, &kept).map_err(failed)?;
+            }
+            self.writer.write(&batch)?;
+        }
+        // The source is deleted later, so this is the last chance to notice a wrong file.
+        let expected = source.record_count();
+        if rows as u64 != expected {
+            return Err(unreadable(source, format!("it has {rows} rows instead of {expected}")));
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn unreadable(file: &DataFile, cause: impl Display) -> Failure {
+    Failure::failed(format!("cannot read the rows of {}: {cause}", file.file_path()))
+}
+
+/// Reads the columns with these paths, or all columns.
+pub(super) fn batches(
+    file: Bytes,
+    paths: Option<&[&str]>,
+) -> Result<ParquetRecordBatchReader, ArrowError> {
+    let reader = ParquetRecordBatchReaderBuilder::try_new(file)?;
+    let columns = paths.map_or_else(ProjectionMask::all, |paths| {
+        ProjectionMask::columns(reader.parquet_schema(), paths.iter().copied())
+    });
+    let row_bytes = reader.metadata().row_groups().iter().map(row_bytes).max().unwrap_or(0);
+    let rows = usize::try_from(BATCH_BYTES / row_bytes.max(1)).unwrap_or(1);
+    Ok(reader.with_projection(columns).with_batch_size(rows.clamp(1, BATCH_ROWS_MAX)).build()?)
+}
+
+/// The average size of a decoded row. The encoded size would count a repeated value only once.
+fn row_bytes(group: &RowGroupMetaData) -> i64 {
+    let decoded = |column: &ColumnChunkMetaData| {
+        let offsets_or_numbers = column.num_values().saturating_mul(8);
+        offsets_or_numbers.saturating_add(column.unencoded_byte_array_data_bytes().unwrap_or(0))
+    };
+    group.columns().iter().map(decoded).fold(0, i64::saturating_add) / group.num_rows().max(1)
+}
+
+fn with_fields(stored: &StructArray, fields: &Fields) -> Result<StructArray, ArrowError> {
+    let mut unused: HashMap<_, _> =
+        stored.fields().iter().map(|field| column_id(field)).zip(stored.columns()).collect();
+    let column = |field: &Arc<Field>| match unused.remove(&column_id(field)) {
+        Some(column) => with_type(column, field.data_type()),
+        None => Ok(new_null_array(field.data_type(), stored.len())),
+    };
+    let columns = fields.iter().map(column).collect::<Result<_, _>>()?;
+    if !unused.is_empty() {
+        return Err(ArrowError::SchemaError("it has a column that the table lacks".to_owned()));
+    }
+    StructArray::try_new(fields.clone(), columns, stored.nulls().cloned())
+}
+
+fn with_type(stored: &ArrayRef, wanted: &DataType) -> Result<ArrayRef, ArrowError> {
+    let nulls = stored.nulls().cloned();
+    Ok(match (stored.data_type(), wanted) {
+        (DataType::Struct(_), DataType::Struct(fields)) => {
+            Arc::new(with_fields(stored.as_struct(), fields)?)
+        }
+        (DataType::List(_), DataType::List(element)) => {
+            let list = stored.as_list::<i32>();
+            let elements = with_type(list.values(), element.data_type())?;
+            let offsets = list.offsets().clone();
+            Arc::new(ListArray::try_new(Arc::clone(element), offsets, elements, nulls)?)
+        }
+        (DataType::Map(..), DataType::Map(entry, is_sorted)) => {
+            let map = stored.as_map();
+            let entries: ArrayRef = Arc::new(map.entries().clone());
+            let entries = with_type(&entries, entry.data_type())?.as_struct().clone();
+            let offsets = map.offsets().clone();
+            Arc::new(MapArray::try_new(Arc::clone(entry), offsets, entries, nulls, *is_sorted)?)
+        }
+        // A "safe" cast would turn a value that does not fit into null.
+        _ => cast_with_options(
+            stored,
+            wanted,
+            &CastOptions { safe: false, ..CastOptions::default() },
+        )?,
+    })
+}
+
+fn column_id(field: &Field) -> Option<&String> {
+    field.metadata().get(PARQUET_FIELD_ID_META_KEY)
+}
