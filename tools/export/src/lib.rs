@@ -1,1 +1,3 @@
 //! Topics as Parquet files and Iceberg tables.
+
+pub mod table;

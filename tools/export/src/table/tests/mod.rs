@@ -1,0 +1,7 @@
+//! Tests of tables, with a simulated store and a small catalog.
+
+mod fixture;
+mod foreign;
+mod mock_catalog;
+mod own;
+mod places;
