@@ -220,6 +220,27 @@ impl Decoder {
         shared.schema(&self.named(RecordPart::Value, schema)).await
     }
 
+    /// The text of the schema that a value names, with all its references. Each call asks the
+    /// registry.
+    pub async fn value_source(
+        &self,
+        schema: SchemaKey,
+    ) -> Result<SchemaWithReferences, DecodeError> {
+        let registry = self.registry().ok_or(DecodeError::NotRegistered { schema })?;
+        let Named { owner, .. } = self.named(RecordPart::Value, schema);
+        let fetch = async {
+            let owner = owner.as_ref().map(|(topic, part)| (&**topic, *part));
+            let (context, document) = registry.document(schema, owner).await?;
+            registry.source(&context, document).await
+        };
+        let source = timeout(FETCH_MAX, fetch).await.map_err(|_elapsed| no_response(registry))?;
+        source.map_err(|error| DecodeError::of(schema, &error, registry.is_of_cluster()))
+    }
+
+    pub fn registry(&self) -> Option<&Registry> {
+        self.shared.as_ref().map(|shared| &shared.registry)
+    }
+
     /// The [fields](Schema::declared_fields) that the schema of a decoded value declares.
     pub async fn declared_fields(&self, value: &Decoded) -> Vec<String> {
         let Some(shared) = &self.shared else { return Vec::new() };
@@ -369,10 +390,8 @@ impl Shared {
         if let Some(known) = self.cached(named) {
             return known;
         }
-        timeout(FETCH_MAX, self.load(named)).await.unwrap_or_else(|_elapsed| {
-            let cause = format!("{}: no response within {FETCH_MAX:?}", self.registry);
-            Err(self.failed(named, DecodeError::Unavailable { cause }))
-        })
+        let loaded = timeout(FETCH_MAX, self.load(named)).await;
+        loaded.unwrap_or_else(|_elapsed| Err(self.failed(named, no_response(&self.registry))))
     }
 
     /// Boxed, so that the rare fetch does not enlarge the future of every record.
@@ -421,4 +440,8 @@ impl Shared {
     fn cache(&self) -> MutexGuard<'_, Cache> {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn no_response(registry: &Registry) -> DecodeError {
+    DecodeError::Unavailable { cause: format!("{registry}: no response within {FETCH_MAX:?}") }
 }

@@ -9,6 +9,7 @@
 
 mod binary;
 mod canonical;
+mod column_tree;
 mod columns;
 mod compatibility;
 mod edit;
@@ -20,14 +21,17 @@ mod printer;
 mod reader;
 mod resolution;
 mod strict;
+mod token;
 mod writer;
 
 use self::binary::AvroInput;
+use self::column_tree::AvroFiller;
 pub(crate) use self::encoder::AvroEncoder;
 use self::layout::{AvroLayout, Type};
 use self::logical::Logical;
 use self::printer::AvroStyle;
 use self::reader::AvroReader;
+use crate::column_tree::{ColumnSink, ColumnTree, Filler, TreeLimits};
 use crate::finding::Incompatibility;
 use crate::output::JsonWriter;
 use crate::source::SchemaWithReferences;
@@ -43,14 +47,32 @@ impl AvroSchema {
     pub(crate) fn decode(&self, payload: &[u8], output: &mut JsonWriter) -> Result<(), String> {
         let Self(layout) = self;
         if let Type::Bytes(logical) = layout[layout.root] {
-            return write_whole(logical, payload, output);
+            let (bytes, other) = whole_bytes(logical, payload);
+            output.note_other_reading(other.and_then(|bytes| logical.json(bytes)));
+            return logical.write(bytes, output);
         }
         let mut reader = AvroReader { layout, input: AvroInput(payload), output };
         reader.value(layout.root)?;
-        match reader.input.0.len() {
-            0 => Ok(()),
-            rest => Err(format!("{rest} bytes follow the end of the Avro value")),
+        reader.input.check_end()
+    }
+
+    pub(crate) fn column_tree(&self) -> Result<ColumnTree, String> {
+        column_tree::tree(&self.0, self.0.root, &mut TreeLimits::new())
+    }
+
+    pub(crate) fn fill(
+        &self,
+        tree: &ColumnTree,
+        payload: &[u8],
+        filler: &mut Filler<'_, impl ColumnSink>,
+    ) -> Result<(), String> {
+        let Self(layout) = self;
+        let mut reader = AvroFiller { layout, input: AvroInput(payload), filler };
+        if let Type::Bytes(logical) = layout[layout.root] {
+            return reader.bytes(logical, whole_bytes(logical, payload).0, tree);
         }
+        reader.value(layout.root, tree)?;
+        reader.input.check_end()
     }
 
     /// The payload that this schema has for a payload of `writer`.
@@ -92,15 +114,11 @@ impl AvroSchema {
 
 /// If a whole key or value has the type `bytes`, Confluent's serializers leave out its length, and
 /// Apicurio's write it. Nothing marks the form, so a length is assumed only if the value is invalid
-/// without it. If both readings are valid, Apicurio's is noted as the other reading.
-fn write_whole(logical: Logical, payload: &[u8], output: &mut JsonWriter) -> Result<(), String> {
+/// without it. If both readings are valid, Apicurio's is the second result.
+fn whole_bytes(logical: Logical, payload: &[u8]) -> (&[u8], Option<&[u8]>) {
     let mut input = AvroInput(payload);
-    let inner = input.bytes().ok().filter(|bytes| input.0.is_empty() && logical.admits(bytes));
-    match inner {
-        Some(bytes) if !logical.admits(payload) => logical.write(bytes, output),
-        _ => {
-            output.note_other_reading(inner.and_then(|bytes| logical.json(bytes)));
-            logical.write(payload, output)
-        }
+    match input.bytes().ok().filter(|bytes| input.0.is_empty() && logical.admits(bytes)) {
+        Some(bytes) if !logical.admits(payload) => (bytes, None),
+        inner => (payload, inner),
     }
 }

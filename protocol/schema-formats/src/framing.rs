@@ -104,6 +104,14 @@ pub fn split_header(header: &[u8]) -> Option<(SchemaKey, &[u8])> {
     Some((SchemaKey::Guid(Uuid::from_bytes(*guid)), indexes))
 }
 
+#[inline]
+pub(crate) fn check_payload_size(payload: &[u8]) -> Result<(), String> {
+    match payload.len() {
+        ..=PAYLOAD_BYTES_MAX => Ok(()),
+        bytes => Err(format!("{bytes} bytes exceed the limit of {PAYLOAD_BYTES_MAX}")),
+    }
+}
+
 pub(crate) fn join(id: SchemaId, payload: &[u8]) -> Vec<u8> {
     [&[0][..], &id.0.to_be_bytes(), payload].concat()
 }

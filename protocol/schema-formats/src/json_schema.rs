@@ -7,6 +7,7 @@
 //! No library validates: the check needs the graph and a validator of its own for `enum`, and each
 //! validation needs a limit on its steps, since references can multiply the work without an end.
 
+mod column_tree;
 mod columns;
 mod compatibility;
 mod draft;
@@ -19,11 +20,13 @@ mod pattern;
 mod relations;
 mod validator;
 
+use self::columns::Analysis;
 use self::compatibility::Exceptions;
 use self::graph::Graph;
 use self::validator::{Validator, Validity};
 use crate::budget::StepBudget;
 use crate::cells::CellTypes;
+use crate::column_tree::{ColumnTree, TreeLimits};
 use crate::finding::{Incompatibility, Policy};
 use crate::source::SchemaWithReferences;
 use crate::value::Json;
@@ -56,6 +59,11 @@ impl JsonSchema {
 
     pub(crate) fn cell_types(&self) -> CellTypes {
         columns::cell_types(&self.graph)
+    }
+
+    pub(crate) fn column_tree(&self) -> Result<ColumnTree, String> {
+        let mut analysis = Analysis::new(&self.graph);
+        column_tree::tree(&mut analysis, &[self.graph.root], &mut TreeLimits::new())
     }
 
     pub(crate) fn example(&self) -> Option<String> {

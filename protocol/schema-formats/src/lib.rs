@@ -3,11 +3,12 @@
 //! This package is internal to Thalweg: any release may change its API.
 //!
 //! A [`SchemaWithReferences`] is the text of a schema with the texts that it refers to. It has
-//! three uses:
+//! four uses:
 //!
 //! | type | use | checks of the schema |
 //! |---|---|---|
 //! | [`Schema`] | decodes a payload to JSON | only those that reading needs |
+//! | [`ColumnSchema`] | decodes a payload to typed columns | only those that reading needs |
 //! | [`Encoder`] | encodes that JSON, or the cells of a row | only those that writing needs |
 //! | [`Definition`] | identity and compatibility, for a registry | all |
 //!
@@ -18,6 +19,7 @@
 mod avro;
 mod budget;
 mod cells;
+mod column_tree;
 mod compiler;
 mod cycle;
 mod definition;
@@ -43,6 +45,9 @@ mod value;
 mod walk;
 
 pub use cells::{DecimalMark, TimeReader, ambiguity};
+pub use column_tree::{
+    COLUMNS_MAX, ColumnSchema, ColumnSink, ColumnTree, ColumnType, ColumnValue, ScalarType,
+};
 pub use compiler::on_compiler_thread;
 pub use definition::{Definition, SchemaIdentity};
 pub use encoder::Encoder;

@@ -7,6 +7,7 @@
 
 mod builtin;
 mod catalog;
+mod column_tree;
 mod columns;
 mod encoder;
 mod example;
@@ -24,6 +25,7 @@ use self::catalog::Catalog;
 pub(crate) use self::encoder::ProtobufEncoder;
 pub(crate) use self::linked::LinkedSchema;
 use self::reader::ProtobufReader;
+use crate::column_tree::{ColumnTree, TreeLimits};
 use crate::error::short;
 use crate::output::JsonWriter;
 use crate::source::SchemaWithReferences;
@@ -38,6 +40,15 @@ impl ProtobufSchema {
     pub(crate) fn fields_of(&self, message: &str) -> Vec<String> {
         let fields = self.0.message(message).into_iter().flat_map(|it| it.fields.values());
         fields.map(|field| field.name.clone()).collect()
+    }
+
+    pub(crate) fn message_name(&self, payload: &[u8]) -> Result<&str, String> {
+        Ok(&prefix::split(&self.0, payload)?.0.name)
+    }
+
+    pub(crate) fn column_tree(&self, message: &str) -> Result<ColumnTree, String> {
+        let message = self.0.message(message).ok_or("the schema has no such message")?;
+        column_tree::of_message(&self.0, message, &mut TreeLimits::new())
     }
 
     pub(crate) fn decode(&self, payload: &[u8], output: &mut JsonWriter) -> Result<(), String> {

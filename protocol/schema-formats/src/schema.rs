@@ -12,7 +12,7 @@
 
 use crate::avro::AvroSchema;
 use crate::compiler::on_compiler_thread;
-use crate::framing::PAYLOAD_BYTES_MAX;
+use crate::framing::check_payload_size;
 use crate::json;
 use crate::output::{Annotations, Form, JsonWriter};
 use crate::protobuf::ProtobufSchema;
@@ -76,10 +76,7 @@ impl Schema {
                     Annotations { type_name: title.clone(), ..Annotations::default() };
                 return Ok((json::one_line(payload)?, annotations));
             }
-            _ if payload.len() > PAYLOAD_BYTES_MAX => {
-                let bytes = payload.len();
-                return Err(format!("{bytes} bytes exceed the limit of {PAYLOAD_BYTES_MAX}"));
-            }
+            _ if let Err(error) = check_payload_size(payload) => return Err(error),
             Self::Avro(schema) => schema.decode(payload, &mut output)?,
             Self::Protobuf(schema) => schema.decode(payload, &mut output)?,
         }

@@ -22,6 +22,7 @@ impl<'a> AvroInput<'a> {
         self.fixed(usize::try_from(length).map_err(|_| format!("a length is {length}"))?)
     }
 
+    #[inline]
     pub(super) fn fixed(&mut self, length: usize) -> Result<&'a [u8], String> {
         Ok(self.0.split_off(..length).ok_or(TRUNCATED)?)
     }
@@ -40,6 +41,13 @@ impl<'a> AvroInput<'a> {
             self.long()?;
         }
         Ok((count != 0).then_some(count.unsigned_abs()))
+    }
+
+    pub(super) fn check_end(&self) -> Result<(), String> {
+        match self.0.len() {
+            0 => Ok(()),
+            rest => Err(format!("{rest} bytes follow the end of the Avro value")),
+        }
     }
 }
 

@@ -213,6 +213,7 @@ impl AvroLayout {
 impl Index<TypeId> for AvroLayout {
     type Output = Type;
 
+    #[inline]
     fn index(&self, id: TypeId) -> &Type {
         &self.types[id.0]
     }

@@ -7,6 +7,7 @@ use core::fmt::NumBuffer;
 
 use super::binary::AvroInput;
 use super::layout::{AvroLayout, AvroRecord, Type, TypeId, split_name};
+use super::token::Token;
 use crate::json::quoted;
 use crate::output::{Form, JsonWriter};
 use crate::quantity::Quantity;
@@ -19,35 +20,23 @@ pub(super) struct AvroReader<'a> {
 
 impl AvroReader<'_> {
     pub(super) fn value(&mut self, id: TypeId) -> Result<(), String> {
-        let layout = self.layout;
-        match &layout[id] {
-            Type::Null => self.output.literal("null"),
-            Type::Boolean => match self.input.array()? {
-                [byte @ (0 | 1)] => self.output.scalar(byte == 1),
-                [other] => self.raw_number(other.into()),
-            },
-            Type::Int | Type::Long => self.integer(id),
-            Type::Float => self.output.float(f32::from_le_bytes(self.input.array()?)),
-            Type::Double => self.output.float(f64::from_le_bytes(self.input.array()?)),
-            Type::String => self.output.text(self.input.bytes()?),
-            Type::Bytes(logical) => logical.write(self.input.bytes()?, self.output),
-            Type::Fixed(fixed) => fixed.logical.write(self.input.fixed(fixed.size)?, self.output),
-            Type::Enum(declared) => {
-                let index = self.input.long()?;
-                match choose(&declared.symbols, index) {
-                    Some(symbol) => self.output.text(symbol.as_bytes()),
-                    None => self.raw_number(index),
-                }
-            }
-            Type::Array(items) => self.array(*items),
-            Type::Map(values) => self.map(*values),
-            Type::Union(branches) => self.union(branches),
-            Type::Record(record) => self.record(record),
+        match Token::read(self.layout, id, &mut self.input)? {
+            Token::Null => self.output.literal("null"),
+            Token::Boolean(flag) => self.output.scalar(flag),
+            Token::Integer(number) => self.integer(id, number),
+            Token::Float(number) => self.output.float(number),
+            Token::Double(number) => self.output.float(number),
+            Token::Text(bytes) => self.output.text(bytes),
+            Token::Bytes(logical, bytes) => logical.write(bytes, self.output),
+            Token::OutOfRange(number) => self.raw_number(number),
+            Token::Array(items) => self.array(items),
+            Token::Map(values) => self.map(values),
+            Token::Union { branches, chosen } => self.union(branches, chosen),
+            Token::Record(record) => self.record(record),
         }
     }
 
-    fn integer(&mut self, id: TypeId) -> Result<(), String> {
-        let number = self.input.long()?;
+    fn integer(&mut self, id: TypeId, number: i64) -> Result<(), String> {
         let Some(time) = self.layout.times.get(&id) else { return self.output.scalar(number) };
         let json = match self.output.begin_quantity() {
             Form::Readable if !time.is_beside_string => {
@@ -67,11 +56,8 @@ impl AvroReader<'_> {
         self.output.scalar(number)
     }
 
-    fn union(&mut self, branches: &[TypeId]) -> Result<(), String> {
+    fn union(&mut self, branches: &[TypeId], branch: TypeId) -> Result<(), String> {
         let layout = self.layout;
-        let index = self.input.long()?;
-        let branch = *choose(branches, index)
-            .ok_or_else(|| format!("a union of {} types has no branch {index}", branches.len()))?;
         let has_value = |id: &TypeId| !matches!(layout[*id], Type::Null);
         if has_value(&branch) && branches.iter().copied().filter(has_value).nth(1).is_some() {
             let kind = &layout[branch];
@@ -134,8 +120,4 @@ impl AvroReader<'_> {
         }
         self.output.close("}")
     }
-}
-
-fn choose<T>(choices: &[T], index: i64) -> Option<&T> {
-    choices.get(usize::try_from(index).ok()?)
 }
