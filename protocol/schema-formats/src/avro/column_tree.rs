@@ -78,7 +78,8 @@ const fn time_type(unit: TimeUnit) -> ScalarType {
 fn bytes_type(logical: Logical) -> ScalarType {
     match logical {
         Logical::None => ScalarType::Bytes,
-        Logical::Decimal { precision, scale } => match (precision.try_into(), scale.try_into()) {
+        Logical::Decimal { precision, scale } => match (u32::try_from(precision), scale.try_into())
+        {
             (Ok(precision @ ..=PRECISION_MAX), Ok(scale)) => {
                 ScalarType::Decimal { precision, scale }
             }
@@ -223,5 +224,6 @@ fn digits(bytes: &[u8]) -> Option<i128> {
         return unscaled(bytes)?.to_i128();
     }
     let (first, rest) = bytes.split_first()?;
-    Some(rest.iter().fold(first.cast_signed().into(), |high, low| high << 8 | i128::from(*low)))
+    let first = i128::from(first.cast_signed());
+    Some(rest.iter().fold(first, |high, low| (high << 8) | i128::from(*low)))
 }
