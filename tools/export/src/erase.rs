@@ -96,8 +96,7 @@ impl EraseArgs {
         let request = self.request(client)?;
         let tables = self.destination.open()?;
         let mut table = self.open(&tables).await?;
-        let current_history = Positions::from_properties(table.properties())?
-            .map_or(0, |positions| positions.history);
+        let current_history = Positions::of(&table)?.history;
         let history = self.history.unwrap_or(current_history);
         if !self.dry_run && !self.without_topic {
             if history == current_history {

@@ -1,0 +1,91 @@
+//! Runs a task for each topic of a run, and finds the new topics of a pattern.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_client::{ErrorCode, StartAt};
+use thalweg_operations::topics::{ChosenTopics, TopicRegex};
+use thalweg_operations::{Failure, FailureKind};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::exporter::{ExportJob, TableExporter};
+use super::resources::ExportResources;
+
+/// The bounds of the pause between two listings of the topics.
+const LISTING_PAUSE_MIN: Duration = Duration::from_millis(100);
+const LISTING_PAUSE_MAX: Duration = Duration::from_mins(1);
+
+/// Ends with the last table. Each table reports its own result as an event.
+pub(super) async fn export_topics(
+    resources: Arc<ExportResources>,
+    mut topics: BTreeSet<String>,
+    pattern: Option<TopicRegex>,
+    mut from: StartAt,
+) -> Result<(), Failure> {
+    let mut tables = JoinSet::new();
+    let awaits_topic = pattern.is_some();
+    let start = |topic, from| {
+        TableExporter::run(Arc::clone(&resources), ExportJob { topic, from, awaits_topic })
+    };
+    for topic in &topics {
+        tables.spawn(start(topic.clone(), from));
+    }
+    if let Some(pattern) = pattern {
+        let pattern = ChosenTopics::Matching { pattern, excluded: Vec::new() };
+        while let Some(listed) = matching(&resources, &pattern).await? {
+            for topic in listed {
+                if topics.insert(topic.clone()) {
+                    tables.spawn(start(topic, from));
+                }
+            }
+            // All records of a topic that appears later are new.
+            from = StartAt::Earliest;
+            while let Some(ended) = tables.try_join_next() {
+                ended.map_err(Failure::from_error)?;
+            }
+            if !resources.options.follow || !pause(&resources).await {
+                break;
+            }
+        }
+    }
+    while let Some(ended) = tables.join_next().await {
+        ended.map_err(Failure::from_error)?;
+    }
+    Ok(())
+}
+
+/// The topics of a pattern. A run that follows accepts an empty list, and waits for the end of an
+/// outage; `None` if it is stopped meanwhile.
+async fn matching(
+    resources: &ExportResources,
+    pattern: &ChosenTopics,
+) -> Result<Option<Vec<String>>, Failure> {
+    let mut has_warned = false;
+    loop {
+        let failure = match pattern.names(&resources.client.admin()).await {
+            Err(failure) if resources.options.follow => failure,
+            names => return names.map(Some),
+        };
+        if failure.kind() == FailureKind::Refused(ErrorCode::UnknownTopic) {
+            return Ok(Some(Vec::new()));
+        }
+        if !failure.kind().is_retriable() {
+            return Err(failure);
+        }
+        if !std::mem::replace(&mut has_warned, true) {
+            let cause = failure.into_advised_text();
+            resources.note(format!("warning: the search for topics waits: {cause}")).await;
+        }
+        if !pause(resources).await {
+            return Ok(None);
+        }
+    }
+}
+
+/// Returns false if the run is stopping.
+async fn pause(resources: &ExportResources) -> bool {
+    let pause = resources.options.interval.clamp(LISTING_PAUSE_MIN, LISTING_PAUSE_MAX);
+    resources.stop.run_until_cancelled(sleep(pause)).await.is_some()
+}
