@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, clippy::panic, unreachable_pub, reason = "tests fail by panicking")]
 
 mod awkward;
+mod erasure;
 mod failures;
 mod following;
 mod histories;
