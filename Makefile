@@ -7,7 +7,7 @@ CARGO ?= cargo
 PACKAGES = --workspace --exclude thalweg-export --all-features
 TEST = $(CARGO) test $(PACKAGES)
 BUILD = $(CARGO) build $(PACKAGES) --bin thalweg --test tidy
-TEST_EXPORT = THALWEG=$(abspath $(or $(CARGO_TARGET_DIR),target))/debug/thalweg $(CARGO) test --package thalweg-export --all-features
+TEST_EXPORT = $(CARGO) test --package thalweg-export --all-features
 # How many times as much the random tests do, and from which seed on; see docs/internals/testing.md.
 ifdef N
 export N
