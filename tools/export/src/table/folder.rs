@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use thalweg_command::store::StoreArgs;
+use thalweg_command::store::{StoreArgs, refused};
 use thalweg_operations::Failure;
 use thalweg_tiering::{
-    Condition, ObjectContent, ObjectListing, ObjectRange, ObjectVersion, Store, StoreClient,
-    StoreError, StoreErrorKind, StoreTimeouts, test_conditions,
+    Backend, Condition, ObjectContent, ObjectListing, ObjectRange, ObjectVersion, Store,
+    StoreClient, StoreError, StoreErrorKind, StoreTimeouts, test_conditions,
 };
 use tokio::runtime::Handle;
 
@@ -30,7 +30,7 @@ impl StoreFolder {
 
     /// Opens a URL in the store's own form, which messages call `url_name`. Sends no request.
     pub(super) fn open(url: &str, url_name: &str, options: &StoreArgs) -> Result<Self, Failure> {
-        let backend = options.open(url, url_name)?;
+        let backend = Backend::open(&options.options(url)).map_err(|it| refused(&it, url_name))?;
         // The store decodes and resolves these, but readers take paths literally.
         if url.contains(['%', '\\']) || url.split('/').any(|part| part == "." || part == "..") {
             let problem = "expected a path without `%`, `\\`, `.` and `..`";
