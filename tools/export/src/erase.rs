@@ -15,7 +15,7 @@ use thalweg_operations::failure::Failure;
 use thalweg_operations::find::{self, FindRequest, Finder, RecordMatcher, SearchKey};
 use thalweg_operations::values::{self, count, printable, shell_word};
 
-use crate::destination::{DestinationArgs, existing_table};
+use crate::destination::DestinationArgs;
 use crate::maintenance::{RowAddress, RowCondition, RowEraser};
 use crate::positions::Positions;
 use crate::run::catch_up;
@@ -153,7 +153,9 @@ impl EraseArgs {
             return Err(Failure::usage("the exporter only appends to the tables of a catalog")
                 .with_hint("delete the rows with SQL, and expire the table's snapshots there"));
         }
-        let table = existing_table(tables, &self.topic).await?;
+        let table = tables.open(&self.topic).await?.ok_or_else(|| {
+            Failure::failed(format!("{} has no table {}", tables.shown(), printable(&self.topic)))
+        })?;
         if !self.dry_run {
             // Refuses a store on which a commit could replace that of an exporter.
             tables.open_to_write(&self.topic).await?;

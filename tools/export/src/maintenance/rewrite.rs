@@ -117,11 +117,13 @@ fn row_bytes(group: &RowGroupMetaData) -> i64 {
 fn with_fields(stored: &StructArray, fields: &Fields) -> Result<StructArray, ArrowError> {
     let mut unused: HashMap<_, _> =
         stored.fields().iter().map(|field| column_id(field)).zip(stored.columns()).collect();
-    let column = |field: &Arc<Field>| match unused.remove(&column_id(field)) {
-        Some(column) => with_type(column, field.data_type()),
-        None => Ok(new_null_array(field.data_type(), stored.len())),
-    };
-    let columns = fields.iter().map(column).collect::<Result<_, _>>()?;
+    let mut columns = Vec::new();
+    for field in fields {
+        columns.push(match unused.remove(&column_id(field)) {
+            Some(column) => with_type(column, field.data_type())?,
+            None => new_null_array(field.data_type(), stored.len()),
+        });
+    }
     if !unused.is_empty() {
         return Err(ArrowError::SchemaError("it has a column that the table lacks".to_owned()));
     }

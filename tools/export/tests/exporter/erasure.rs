@@ -49,7 +49,7 @@ fn table_is_erased_after_its_topic() {
 #[test]
 fn follower_goes_on_after_the_erasure_of_a_compacted_key() {
     let lake = Lake::start(1);
-    lake.thalweg("topic create users -p 2 --set cleanup.policy=compact");
+    lake.thalweg("topic create users -p 2 -c cleanup.policy=compact");
     lake.produce("users", 0..30);
     let mut follower = lake.follow("log", "users");
     lake.await_texts("users", 0..30);
