@@ -51,7 +51,7 @@ pub enum ExportEvent {
     },
 }
 
-/// What commits have added to a table.
+/// The rows and gaps that commits have added to a table.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Addition {
     pub topic: String,

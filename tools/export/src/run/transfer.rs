@@ -145,7 +145,10 @@ impl ExportedTable {
         rows: Option<&FinishedRows>,
         positions: &Positions,
     ) -> Result<Commit, Failure> {
-        assert_eq!(Positions::of(&self.table)?, self.positions, "rows continue their table");
+        // The owner of a foreign catalog may have changed the property.
+        if Positions::of(&self.table)? != self.positions {
+            return Ok(Commit::Conflict);
+        }
         let mut change = self.table.change(Operation::Append);
         change.properties = positions.to_properties();
         let mut addition = Addition { topic: self.table.name().to_owned(), ..Addition::default() };
