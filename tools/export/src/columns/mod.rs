@@ -10,6 +10,5 @@ mod table;
 mod tests;
 
 pub use record::RECORD;
-pub(crate) use record::RecordColumns;
 pub use table::Columns;
 pub(crate) use table::index_of;
