@@ -19,6 +19,8 @@
 mod avro;
 mod budget;
 mod cells;
+mod column_filler;
+mod column_schema;
 mod column_tree;
 mod compiler;
 mod cycle;
@@ -45,9 +47,9 @@ mod value;
 mod walk;
 
 pub use cells::{DecimalMark, TimeReader, ambiguity};
-pub use column_tree::{
-    COLUMNS_MAX, ColumnSchema, ColumnSink, ColumnTree, ColumnType, ColumnValue, ScalarType,
-};
+pub use column_filler::{ColumnSink, ColumnValue};
+pub use column_schema::ColumnSchema;
+pub use column_tree::{COLUMNS_MAX, ColumnTree, ColumnType, ScalarType};
 pub use compiler::on_compiler_thread;
 pub use definition::{Definition, SchemaIdentity};
 pub use encoder::Encoder;

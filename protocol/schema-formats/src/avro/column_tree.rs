@@ -8,9 +8,8 @@ use super::logical::Logical;
 use super::reader::AvroReader;
 use super::token::Token;
 use crate::cells::TimeUnit;
-use crate::column_tree::{
-    ColumnSink, ColumnTree, ColumnType, ColumnValue, Filler, ScalarType, TreeLimits,
-};
+use crate::column_filler::{ColumnSink, ColumnValue, Filler};
+use crate::column_tree::{ColumnTree, ColumnType, ScalarType, TreeLimits};
 use crate::output::{Form, JsonWriter};
 use crate::quantity::unscaled;
 

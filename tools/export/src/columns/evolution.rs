@@ -15,7 +15,7 @@ use iceberg::spec::{
 use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_schema_formats::{ColumnTree, ColumnType, ScalarType};
 
-use super::index_of;
+use super::index::index_of;
 
 /// The beginnings of the comments, which end with the name of a field. Tables store them.
 const PLAIN_COMMENT: &str = "The field ";

@@ -4,11 +4,12 @@
 //! Never removes or renames a column, and never uses an id twice.
 
 mod evolution;
+mod index;
 mod record;
 mod table;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use index::index_of;
 pub use record::RECORD;
 pub use table::Columns;
-pub(crate) use table::index_of;

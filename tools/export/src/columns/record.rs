@@ -2,7 +2,7 @@
 
 use iceberg::spec::{ListType, NestedField, PrimitiveType, Schema, StructType, Type};
 
-use super::index_of;
+use super::index::index_of;
 
 pub const RECORD: &str = "_record";
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use iceberg::spec::{NestedField, Schema, SchemaRef, TableMetadata};
+use iceberg::spec::{Schema, SchemaRef, TableMetadata};
 use thalweg_operations::Failure;
 use thalweg_schema_formats::{COLUMNS_MAX, ColumnTree, ColumnType, cause};
 
@@ -54,7 +54,7 @@ impl Columns {
         self.schema.field_id_to_fields().len()
     }
 
-    /// Gives each part of the tree the [index](index_of) of its column. If that takes new or wider
+    /// Gives each part of the tree the [index](super::index_of) of its column. If that takes new or wider
     /// columns, the result has them, and only the result suits the tree.
     pub(crate) fn bind(&self, tree: &mut ColumnTree) -> Result<Option<Self>, String> {
         let mut evolution = Evolution { last_id: self.last_id };
@@ -83,9 +83,4 @@ impl Default for Columns {
     fn default() -> Self {
         Self::new()
     }
-}
-
-/// The id of a column as a position in a list. No column has the index 0.
-pub(crate) const fn index_of(column: &NestedField) -> usize {
-    column.id.unsigned_abs() as usize
 }

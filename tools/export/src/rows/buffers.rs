@@ -36,7 +36,7 @@ const VALUE_BYTES_MAX: usize = 32 * 1024 * 1024;
 pub(super) struct Buffers {
     schema: SchemaRef,
     /// By the [index](index_of) of the column.
-    buffers: Vec<ColumnBuffer>,
+    columns: Vec<ColumnBuffer>,
     /// Includes the nulls that are not written yet.
     bytes: usize,
     bytes_before_row: usize,
@@ -69,7 +69,7 @@ impl Buffers {
     pub(super) fn new(schema: SchemaRef) -> Self {
         let mut buffers = Self {
             schema: Arc::clone(&schema),
-            buffers: Vec::new(),
+            columns: Vec::new(),
             bytes: 0,
             bytes_before_row: 0,
         };
@@ -80,7 +80,7 @@ impl Buffers {
     /// Keeps the rows, which are null in the new columns.
     pub(super) fn evolve(&mut self, schema: SchemaRef) {
         let count = schema.highest_field_id().as_usize() + 1;
-        self.buffers.resize_with(count.max(self.buffers.len()), ColumnBuffer::default);
+        self.columns.resize_with(count.max(self.columns.len()), ColumnBuffer::default);
         self.arrange(ROW, &Type::Struct(schema.as_struct().clone()), None);
         self.schema = schema;
     }
@@ -100,7 +100,7 @@ impl Buffers {
         };
         let inner: usize = parts.into_iter().map(arrange).sum();
         let bytes = CELL_BYTES + if is_struct { inner } else { 0 };
-        self.buffers[index].links = ColumnLinks {
+        self.columns[index].links = ColumnLinks {
             owner,
             items: children.first().copied().filter(|_| !is_struct),
             children,
@@ -119,7 +119,7 @@ impl Buffers {
 
     /// The number of rows, or of the items of a list if that is higher.
     pub(super) fn longest(&self) -> usize {
-        self.buffers.iter().map(|buffer| buffer.numbers.len()).max().unwrap_or_default()
+        self.columns.iter().map(|buffer| buffer.numbers.len()).max().unwrap_or_default()
     }
 
     pub(super) fn begin_row(&mut self) {
@@ -129,13 +129,13 @@ impl Buffers {
 
     /// Removes all values of the row that has begun.
     pub(super) fn clear_row(&mut self) {
-        self.truncate(ROW, self.buffers[ROW].numbers.len() - 1);
+        self.truncate(ROW, self.columns[ROW].numbers.len() - 1);
         self.bytes = self.bytes_before_row;
         self.begin_row();
     }
 
     fn truncate(&mut self, index: usize, length: usize) {
-        let buffer = &mut self.buffers[index];
+        let buffer = &mut self.columns[index];
         let Some(start) = buffer.numbers.get(length).map(|start| start.as_usize()) else { return };
         buffer.present.truncate(length);
         buffer.numbers.truncate(length);
@@ -149,10 +149,10 @@ impl Buffers {
     /// Adds a value to the newest row, struct or list. Ignores an index without a column.
     #[inline]
     pub(super) fn add(&mut self, index: usize, value: ColumnValue<'_>) {
-        let Some(buffer) = self.buffers.get(index) else { return };
+        let Some(buffer) = self.columns.get(index) else { return };
         let start = self.next_start(buffer);
-        let position = buffer.links.owner.map_or(0, |owner| self.buffers[owner].numbers.len() - 1);
-        let buffer = &mut self.buffers[index];
+        let position = buffer.links.owner.map_or(0, |owner| self.columns[owner].numbers.len() - 1);
+        let buffer = &mut self.columns[index];
         if buffer.numbers.len() < position {
             buffer.add_nulls(position, start);
         }
@@ -177,14 +177,14 @@ impl Buffers {
 
     #[inline]
     fn next_start(&self, buffer: &ColumnBuffer) -> i64 {
-        let items = buffer.links.items.map(|items| self.buffers[items].numbers.len());
+        let items = buffer.links.items.map(|items| self.columns[items].numbers.len());
         i64::usize_as(items.unwrap_or(buffer.data.len()))
     }
 
     pub(super) fn into_batch(mut self) -> Result<RecordBatch, Failure> {
         let schema = schema_to_arrow_schema(&self.schema).map_err(cannot_encode)?;
-        let rows = self.buffers[ROW].numbers.len();
-        let children = mem::take(&mut self.buffers[ROW].links.children);
+        let rows = self.columns[ROW].numbers.len();
+        let children = mem::take(&mut self.columns[ROW].links.children);
         let rows = self.take_struct(schema.fields(), &children, rows, None);
         rows.map(RecordBatch::from).map_err(cannot_encode)
     }
@@ -208,8 +208,8 @@ impl Buffers {
         kind: &DataType,
         length: usize,
     ) -> Result<ArrayRef, ArrowError> {
-        let end = self.next_start(&self.buffers[index]);
-        let mut buffer = mem::take(&mut self.buffers[index]);
+        let end = self.next_start(&self.columns[index]);
+        let mut buffer = mem::take(&mut self.columns[index]);
         if buffer.numbers.is_empty() {
             return Ok(new_null_array(kind, length));
         }

@@ -130,7 +130,7 @@ impl PendingRows {
             add(columns.key, ColumnValue::Bytes(key));
         }
         add(columns.headers, ColumnValue::Nested);
-        for header in record.headers.iter() {
+        for header in record.headers {
             add(columns.header, ColumnValue::Nested);
             add(columns.header_key, ColumnValue::Text(&header.key_text()));
             add(columns.header_value, header.value.map_or(ColumnValue::Null, ColumnValue::Bytes));

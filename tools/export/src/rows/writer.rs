@@ -23,6 +23,9 @@ const ROW_GROUP_BYTES: usize = 8 * 1024 * 1024;
 /// A column with more distinct values gains little from a dictionary, which costs a hash for each.
 const DICTIONARY_BYTES_MAX: usize = 64 * 1024;
 
+/// About the memory that the footer needs for each column of each row group.
+const CHUNK_BYTES: usize = 1024;
+
 pub struct ParquetWriter {
     schema: SchemaRef,
     arrow_schema: arrow_schema::SchemaRef,
@@ -71,7 +74,9 @@ impl ParquetWriter {
     }
 
     pub fn bytes_held(&self) -> usize {
-        self.writer.bytes_written() + self.writer.memory_size()
+        let groups = self.writer.flushed_row_groups();
+        let chunks = groups.first().map_or(0, |group| groups.len() * group.num_columns());
+        self.writer.bytes_written() + self.writer.memory_size() + chunks * CHUNK_BYTES
     }
 
     /// Removes the bytes that are complete. The finished file then has only the others.

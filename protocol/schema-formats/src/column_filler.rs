@@ -3,7 +3,7 @@
 use bigdecimal::BigDecimal;
 use prost_types::Timestamp;
 
-use super::{ColumnTree, ColumnType, ScalarType};
+use crate::column_tree::{ColumnTree, ColumnType, ScalarType};
 use crate::error::{PathSegment, cause, path, short};
 use crate::json;
 use crate::value::Json;
@@ -43,11 +43,11 @@ pub(crate) struct Filler<'a, S> {
 }
 
 impl<'a, S: ColumnSink> Filler<'a, S> {
-    pub(super) const fn new(root: &'a ColumnTree, sink: &'a mut S) -> Self {
+    pub(crate) const fn new(root: &'a ColumnTree, sink: &'a mut S) -> Self {
         Self { root, sink, loss: None }
     }
 
-    pub(super) fn into_loss(self) -> Option<String> {
+    pub(crate) fn into_loss(self) -> Option<String> {
         self.loss
     }
 
@@ -71,7 +71,7 @@ impl<'a, S: ColumnSink> Filler<'a, S> {
     }
 
     /// Reads a whole value that is JSON.
-    pub(super) fn document(&mut self, bytes: &[u8]) -> Result<(), String> {
+    pub(crate) fn document(&mut self, bytes: &[u8]) -> Result<(), String> {
         let text = str::from_utf8(bytes).map_err(|error| format!("expected JSON: {error}"))?;
         match Json::parse_value(text) {
             Ok(value) => self.json(self.root, &value),
