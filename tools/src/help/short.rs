@@ -120,9 +120,11 @@ impl ShortPage<'_> {
             return self.list("Commands", &shown.into_iter().map(row).collect::<Vec<_>>());
         }
         let width = shown.iter().map(|command| command.get_name().len()).max().unwrap_or(0);
+        // An empty line before each heading would not fit on the screen.
+        self.lines.push(String::new());
         for command in shown {
             if let Some(heading) = heading_above(command.get_name()) {
-                self.heading(heading);
+                self.title(heading);
             }
             let summary = command.get_about().map_or_default(ToString::to_string);
             self.row(command.get_name(), width, &summary);
@@ -180,6 +182,10 @@ impl ShortPage<'_> {
         if !self.lines.is_empty() {
             self.lines.push(String::new());
         }
+        self.title(title);
+    }
+
+    fn title(&mut self, title: &str) {
         let header = self.command.get_styles().get_header();
         self.lines.push(format!("{header}{title}:{header:#}"));
     }
