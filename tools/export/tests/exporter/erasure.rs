@@ -8,8 +8,8 @@ use crate::lake::{Lake, texts};
 fn table_is_erased_after_its_topic() {
     let lake = Lake::start(1);
     lake.produce("orders", 0..30);
-    lake.export("erase orders --key a --yes").failed(1, &["has no table"]);
     lake.export("run orders").good();
+    lake.export("erase typo --key a --yes").failed(1, &["has no table typo"]);
     let erase = "erase orders --key record-000029";
     lake.export("erase orders").failed(2, &["--key"]);
     lake.export("erase orders --key-contains= --yes").failed(2, &["a condition is empty"]);
