@@ -161,7 +161,7 @@ impl Table {
             }
         };
         if outcome == Commit::Conflict && self.has_lost(change) {
-            // Whatever stays is deleted by the next maintenance.
+            // After an error, the next maintenance deletes the rest.
             drop(self.delete_files_of(change).await);
         }
         Ok(outcome)

@@ -1,6 +1,6 @@
 //! The options of a foreign catalog, and its file of credentials.
 //!
-//! No message repeats a URL that was refused, or a part of that file, because both may have secrets.
+//! No message repeats a refused URL or a part of that file, because both may have secrets.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

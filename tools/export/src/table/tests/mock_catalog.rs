@@ -24,7 +24,7 @@ pub(super) struct MockCatalog {
     pub(super) state: Arc<Mutex<MockState>>,
 }
 
-/// What happens to the next commit, whose response is an error.
+/// The fate of the next commit, whose response is an error.
 #[derive(Clone, Copy)]
 pub(super) enum CommitFault {
     Unconfirmed,

@@ -2,6 +2,7 @@
 
 mod fixture;
 mod foreign;
+mod golden;
 mod mock_catalog;
 mod own;
 mod places;
