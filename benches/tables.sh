@@ -11,7 +11,7 @@
 #   commits   the current data files after COMMITS (10,000) commits of a few records each
 #
 # The exporter is measured from its start to its end. tables/OrderConverter.java times the sink without its start and its last
-# commit. Needs Java, Maven, Python, curl and libfaketime.
+# commit. Needs Java, Maven, Python and curl.
 set -euo pipefail
 shopt -s inherit_errexit
 cd "$(dirname "$0")/.."
@@ -171,25 +171,13 @@ row_topics() {
     done
 }
 
-# Also moves the exporter's clock on by the default interval for each commit, so that snapshots expire as they usually do.
-has_all_commits() {
-    local count
-    count=$(wc -l <"$work/added.json")
-    echo "+${count}m" >"$work/clock.new"
-    mv "$work/clock.new" "$work/clock"
-    [ "$count" -ge "$commits" ]
-}
+has_all_commits() { [ "$(wc -l <"$work/added.json")" -ge "$commits" ]; }
 
 row_commits() {
-    local library
-    library=$(find /usr/lib /usr/local/lib -name libfaketimeMT.so.1 -print -quit 2>/dev/null) || true
-    [ -n "$library" ] || fail "did not run: no libfaketime; Debian has it in the package faketime"
     quietly topic create trickle --partitions 1
     empty_lake
-    echo +0 >"$work/clock"
     : >"$work/added.json"
-    LD_PRELOAD=$library FAKETIME_TIMESTAMP_FILE=$work/clock FAKETIME_CACHE_DURATION=1 FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1 \
-        "$exporter" run trickle --to "file://$work/lake" --follow --interval 1ms --output json >"$work/added.json" 2>"$work/program.txt" &
+    "$exporter" run trickle --to "file://$work/lake" --follow --interval 1ms --output json >"$work/added.json" 2>"$work/program.txt" &
     running=($!)
     "${orders[@]}" $((commits * 1000000)) 3 trickle &
     running+=($!)
@@ -204,6 +192,8 @@ sink_jars=$PWD/target/bench-tables/jars
 fetch_jars benches/tables/pom.xml "$sink_jars" || fail "did not run: $missing"
 iceberg_version=$(sed -n 's|.*<iceberg.version>\(.*\)</iceberg.version>.*|\1|p' benches/tables/pom.xml)
 [ -n "${THALWEG_EXPORT:-}" ] || cargo build --quiet --release --package thalweg-export
+# A broker would take it for a setting.
+unset THALWEG_EXPORT
 begin_run tables
 trap 'stop; stop_thalweg; rm -rf "$work"' EXIT
 

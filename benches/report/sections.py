@@ -1,5 +1,6 @@
 """The sections of docs/reference/benchmarks.md with their commands, and other pages' figures."""
 
+import os
 from dataclasses import dataclass, field
 
 from ratios import RATE_HEADING
@@ -62,6 +63,8 @@ PRODUCTION = {
     "RATES": " ".join(rate for rate in ("125", "500", "2000") for _ in range(3)),
     "ROUND_MS": "2000",
 }
+# Only one script may get this variable, because a broker would take it for a setting.
+EXPORTER = {"THALWEG_EXPORT": os.environ.get("THALWEG_EXPORT", "")}
 
 # In the order of the page.
 SECTIONS = [
@@ -81,7 +84,7 @@ SECTIONS = [
     Section("tiering", "tiering.sh", 5, trial="MIB=20 ROUND_MS=300"),
     Section("registry", "registry.sh", 3, trial="VERSIONS=500 MEGABYTES=1"),
     Section("migration", "migration.sh", 3, trial="MIB=200 LENGTH=1"),
-    Section("tables", "tables.sh", 7, trial="RECORDS=50000 COMMITS=100"),
+    Section("tables", "tables.sh", 7, EXPORTER, "RECORDS=50000 COMMITS=100"),
     Section("search", "search.sh", 2, trial="SIZE=128MiB"),
     Section("http", "http.sh", 1, trial="MB=1 PARTITIONS=20"),
     Section("interfaces", "interfaces.sh", 3, trial="SHRINK=100 IDLE_SECONDS=3"),

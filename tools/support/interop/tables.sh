@@ -22,11 +22,13 @@ results=$PWD/target/tables
 jars=$results/jars
 python=$results/python/bin/python
 seed=${SEED:-$RANDOM}
+thalweg=${THALWEG:-target/debug/thalweg}
+exporter=${THALWEG_EXPORT:-target/debug/thalweg-export}
 
 install_python() {
     local version interpreter requirements=$sources/requirements.txt
     cmp -s "$requirements" "$results/python/.complete" && return
-    # This DuckDB has no build for a later Python.
+    # pyiceberg has no build for a later Python.
     version=$(<"$sources/.python-version")
     interpreter=$(scripts/conda-package.sh "python=$version" "python$version") || refuse "no Python $version"
     "$interpreter" -m venv --clear "$results/python"
@@ -46,8 +48,7 @@ run_place() {
     [ "$1" != store ] || beside=(scripts/seaweedfs.sh)
     rm -rf "$folder"
     mkdir -p "$folder/data"
-    "${beside[@]}" "$python" -Bu "$sources/trial.py" "$1" "${THALWEG:-target/debug/thalweg}" \
-        "${THALWEG_EXPORT:-target/debug/thalweg-export}" "$folder/data" "$folder" "$seed" "${ROUNDS:-2}" \
+    "${beside[@]}" "$python" -Bu "$sources/trial.py" "$1" "$thalweg" "$exporter" "$folder/data" "$folder" "$seed" "${ROUNDS:-2}" \
         "${kafka_java[@]}" --enable-native-access=ALL-UNNAMED -cp "$results/classes:$jars/*" || fail "the place $1, with SEED=$seed"
     rm -rf "$folder/data"
 }
@@ -64,6 +65,7 @@ install_java
 
 # All servers are on this machine, and no library may ask a cloud for credentials or a region.
 export NO_PROXY=127.0.0.1 no_proxy=127.0.0.1 AWS_EC2_METADATA_DISABLED=true AWS_REGION=us-east-1
-unset THALWEG_BROKER THALWEG_CONTEXT
+# A broker would take THALWEG_EXPORT for a setting.
+unset THALWEG_EXPORT THALWEG_BROKER THALWEG_CONTEXT
 for place; do run_place "$place"; done
 echo "tables: passed with SEED=$seed ($SECONDS s)"

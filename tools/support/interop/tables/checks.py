@@ -59,7 +59,9 @@ def check_filters(duckdb: DuckDb, topic: Topic, random: Random) -> None:
     """A reader skips files by the bounds in their manifests, so a wrong bound hides rows."""
     scalars = [name for name, column in topic.columns().items() if isinstance(column, str)]
     for name in scalars:
-        values = {place: row[name] for place, row in topic.rows.items() if is_ordered(row.get(name))}
+        values = {
+            place: row[name] for place, row in topic.rows.items() if is_ordered(row.get(name))
+        }
         if not values:
             continue
         choices = sorted(values.values())

@@ -131,7 +131,9 @@ AVRO_LEAVES = [
     ),
     avro_leaf({"type": "enum", "name": "NAME", "symbols": COLORS}, "string", COLOR),
     avro_leaf(
-        logical("string", "uuid"), "string", same(lambda it: str(uuid.UUID(int=it.getrandbits(128))))
+        logical("string", "uuid"),
+        "string",
+        same(lambda it: str(uuid.UUID(int=it.getrandbits(128)))),
     ),
     avro_decimal(9, 2, avro_decimal(24, 2)),
     avro_decimal(18, 0),
@@ -258,6 +260,10 @@ import "google/protobuf/any.proto";
 import "google/protobuf/timestamp.proto";
 import "google/protobuf/wrappers.proto";
 enum Color { RED = 0; GREEN = 1; BLUE = 2; }
+// So that protoc does not warn of an unused import.
+message Imports {
+  google.protobuf.Any a = 1; google.protobuf.Timestamp b = 2; google.protobuf.Int64Value c = 3;
+}
 message Nothing {}
 message Chain { string label = 1; Chain next = 2; }
 """

@@ -159,7 +159,7 @@ class Trial:
     def working_exporter(self) -> Program:
         """The exporter that has committed last. The pause spreads the faults over its work."""
         time.sleep(self.random.uniform(0, INTERVAL_SECONDS))
-        return max(self.exporters, key=lambda it: (it.output.stat().st_mtime_ns))
+        return max(self.exporters, key=lambda it: it.output.stat().st_mtime_ns)
 
     def some_leader(self) -> tuple[str, int]:
         """A topic, and the index of the broker that leads its first partition."""
