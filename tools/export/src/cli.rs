@@ -72,9 +72,9 @@ pub fn run_program() -> ExitCode {
     let format = cli.output;
     let mut console = Console::new(format);
     let result = signals::obey_as_first_process().and_then(|()| {
-        // Each reading round keeps a thread busy, and the connections need further threads.
+        // Each reading round keeps a thread busy, and the connections need a further thread.
         let runtime =
-            Builder::new_multi_thread().worker_threads(READING_ROUNDS_MAX + 2).enable_all().build();
+            Builder::new_multi_thread().worker_threads(READING_ROUNDS_MAX + 1).enable_all().build();
         let runtime =
             runtime.map_err(|error| Failure::failed(format!("cannot start a thread: {error}")))?;
         let result = runtime.block_on(cli.run(&mut console));

@@ -16,11 +16,11 @@ use crate::positions::TableGap;
 use crate::table::Tables;
 
 /// The most rounds that read at once. Further rounds wait in order.
-pub(crate) const READING_ROUNDS_MAX: usize = 4;
+pub(crate) const READING_ROUNDS_MAX: usize = 3;
 
 /// The memory for the rows of all tables, including the files that are being stored. The process
 /// also needs the prefetched batches of each reading round, and the files of one merge.
-const ROWS_BYTES_MAX: usize = 96 << 20;
+const ROWS_BYTES_MAX: usize = 88 << 20;
 
 /// The tables wait while so many events are not printed.
 const EVENTS_MAX: usize = 256;
