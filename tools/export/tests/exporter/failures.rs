@@ -1,6 +1,8 @@
-//! Deleted records, and stores and registries that fail. `awkward` has the damaged logs.
+//! Deleted and damaged records, and stores and registries that fail.
 
-use std::fs;
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
 
 use axum::Router;
 use axum::http::StatusCode;
@@ -33,6 +35,41 @@ fn deleted_records_become_a_gap() {
 }
 
 #[test]
+fn follower_waits_for_the_repair_of_new_records_only() {
+    let mut lake = Lake::start(1);
+    lake.produce("orders", 0..1);
+    lake.export("run orders").good();
+    (1..4).for_each(|number| lake.produce("orders", number..number + 1));
+    let replace = |lake: &mut Lake, text: &str, other: &str| {
+        assert_eq!(lake.broker.stop(), 0);
+        replace_in_segment(&lake.path("data"), text, other);
+        lake.broker = lake.broker.restart();
+    };
+    replace(&mut lake, "record-000000", "damage-000000");
+    replace(&mut lake, "record-000002", "damage-000002");
+    let mut follower = lake.follow("log", "orders");
+    follower.await_line("damaged in orders:0 from offset 2 [damaged-log]");
+    assert_eq!(lake.texts("orders"), texts(0..2));
+    replace(&mut lake, "damage-000002", "record-000002");
+    lake.await_texts("orders", 0..4);
+    assert_eq!(follower.stop(), Some(0), "{}", follower.log());
+}
+
+fn replace_in_segment(data: &Path, text: &str, other: &str) {
+    let folders =
+        fs::read_dir(data).unwrap().filter_map(|it| fs::read_dir(it.unwrap().path()).ok());
+    let files = folders.flatten().map(|file| file.unwrap().path());
+    let mut segments = files.filter(|path| path.extension().is_some_and(|it| it == "log"));
+    let found = segments.find_map(|path| {
+        let bytes = fs::read(&path).unwrap();
+        Some((path, bytes.windows(text.len()).position(|it| it == text.as_bytes())?))
+    });
+    let (path, position) = found.unwrap();
+    let segment = File::options().write(true).open(path).unwrap();
+    segment.write_all_at(other.as_bytes(), position as u64).unwrap();
+}
+
+#[test]
 fn folder_of_a_backup_is_refused() {
     let lake = Lake::start(1);
     lake.thalweg(&format!("backup create {}", lake.path("lake").display()));
@@ -44,9 +81,9 @@ fn folder_of_a_backup_is_refused() {
 #[test]
 fn failing_registry_leaves_no_row_undecoded() {
     let lake = Lake::start(1);
+    lake.produce("orders", 0..3);
     let add = ["schema", "add", "orders-value", "-", "--format", "avro"];
     lake.broker.run_with(&add, br#""string""#).good();
-    lake.produce("orders", 0..3);
     let produce = ["produce", "orders", "--value-schema", "orders-value"];
     lake.broker.run_with(&produce, b"\"typed\"\n").good();
 
