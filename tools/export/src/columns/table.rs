@@ -54,8 +54,8 @@ impl Columns {
         self.schema.field_id_to_fields().len()
     }
 
-    /// Gives each part of the tree the [index](super::index_of) of its column. If that takes new or wider
-    /// columns, the result has them, and only the result suits the tree.
+    /// Gives each part of the tree the [index](super::index_of) of its column. If that takes new or
+    /// wider columns, the result has them, and only the result suits the tree.
     pub(crate) fn bind(&self, tree: &mut ColumnTree) -> Result<Option<Self>, String> {
         let mut evolution = Evolution { last_id: self.last_id };
         let mut columns = self.schema.as_struct().fields().to_vec();

@@ -7,6 +7,7 @@ use thalweg_harness::run;
 
 use crate::lake::{exporter, rows_in};
 use crate::model::{AwkwardTopic, Days, OffsetState, Omission};
+use crate::single_file::offsets_in;
 use crate::site::AwkwardCluster;
 
 #[test]
@@ -42,6 +43,23 @@ fn check(site: &AwkwardCluster) {
         compare(topic, lake.path(), &offsets);
         let verified = export(&format!("verify {} --output json", topic.name)).good().json();
         assert_eq!(verified["matching"], offsets.len(), "{verified}");
+        check_file(site, topic);
+    }
+}
+
+/// A single file is complete, or else nothing is left of it.
+fn check_file(site: &AwkwardCluster, topic: &AwkwardTopic) {
+    let (offsets, omissions) = topic.expected(Days::default());
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("topic.parquet");
+    let words = format!("file {}{}", topic.name, topic.short_wait());
+    let ran = run(&mut exporter(&site.broker, &words, &file), b"");
+    if omissions.is_empty() {
+        ran.good();
+        assert_eq!(offsets_in(&file), offsets, "{}", topic.name);
+    } else {
+        assert_eq!((ran.code, Omission::named_in(&ran.stderr)), (1, omissions), "{ran:?}");
+        assert_eq!(folder.path().read_dir().unwrap().count(), 0);
     }
 }
 

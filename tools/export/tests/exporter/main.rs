@@ -12,10 +12,10 @@ mod histories;
 mod lake;
 mod ordinary;
 mod seeded;
+mod single_file;
 mod verification;
 
 // The topics that every reader of `thalweg` must pass.
-#[expect(dead_code, reason = "the other readers need more")]
 #[path = "../../../tests/cli/awkward/model.rs"]
 mod model;
 #[expect(dead_code, reason = "the other readers need more")]
