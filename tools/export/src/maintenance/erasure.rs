@@ -129,7 +129,8 @@ impl RowEraser {
         rows: &[MatchingRow],
     ) -> Result<(), Failure> {
         let left_out = rows.iter().map(|row| row.index).collect();
-        let rest = RewrittenFile::new(table)?.copy(table, source, left_out).await?.finish().await?;
+        let rest = RewrittenFile::new(table, source.file_size_in_bytes())?;
+        let rest = rest.copy(table, source, left_out).await?.finish().await?;
         loop {
             table.refresh().await?;
             let mut files = self.matching_files(table).await?;

@@ -55,7 +55,7 @@ async fn merge_small_files(table: &Table, change: &mut Change) -> Result<(), Fai
     let sizes: Vec<_> = files.iter().map(|file| file.data.file_size_in_bytes()).collect();
     for group in plan::merges(&sizes) {
         let _merging = MERGING.lock().await;
-        let mut merged = RewrittenFile::new(table)?;
+        let mut merged = RewrittenFile::new(table, group.iter().map(|&index| sizes[index]).sum())?;
         for &index in &group {
             merged = merged.copy(table, &files[index].data, Vec::new()).await?;
         }

@@ -35,8 +35,12 @@ pub(super) struct RewrittenFile {
 }
 
 impl RewrittenFile {
-    pub(super) fn new(table: &Table) -> Result<Self, Failure> {
-        Ok(Self { writer: ParquetWriter::new(Arc::clone(table.schema()))? })
+    /// `source_bytes` is the size of all files that will be copied.
+    pub(super) fn new(table: &Table, source_bytes: u64) -> Result<Self, Failure> {
+        let mut writer = ParquetWriter::new(Arc::clone(table.schema()))?;
+        // The copy may be a little larger, because it has other pages and more columns.
+        writer.reserve(usize::try_from(source_bytes + source_bytes / 8).unwrap_or(0));
+        Ok(Self { writer })
     }
 
     /// Adds the rows of `source`, except those with the sorted indexes `left_out`.

@@ -65,6 +65,11 @@ impl ParquetWriter {
         Arc::clone(&self.arrow_schema)
     }
 
+    /// Makes room for a file of this size. A buffer that grows would need twice the memory.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.writer.inner_mut().reserve(bytes);
+    }
+
     pub fn write(&mut self, batch: &RecordBatch) -> Result<(), Failure> {
         self.writer.write(batch).map_err(cannot_encode)
     }
