@@ -2,12 +2,13 @@
 
 import math
 from collections import Counter
+from collections.abc import Callable
 from itertools import islice
 from random import Random
 from typing import Any
 
 from programs import Failure
-from readers import DuckDb, column_type
+from readers import DuckDb, column_type, python_values
 from shapes import JsonText, differences
 from writer import PARTITIONS, Place, Topic
 
@@ -27,16 +28,44 @@ def check_places(subject: str, expected: list[Place], found: list[Place]) -> Non
         )
 
 
-def check_rows(reader: str, topic: Topic, rows: list[Any]) -> None:
+def check_rows(
+    reader: str, topic: Topic, rows: list[Any], comparable: Callable[[Any], Any] = lambda it: it
+) -> None:
     subject = f"{reader}, {topic.name}"
     places = [(it["_record"]["partition"], it["_record"]["offset"]) for it in rows]
     check_places(subject, list(topic.rows), places)
     problems = (
         problem
         for place, row in zip(places, rows, strict=True)
-        for problem in differences(topic.rows[place], row, f"row {place}: ")
+        for problem in differences(comparable(topic.rows[place]), comparable(row), f"row {place}: ")
     )
     refuse(subject, list(islice(problems, 10)))
+
+
+def check_pyiceberg_rows(topic: Topic, table: Any) -> None:
+    """pyiceberg rebuilds a list or a map of structs from its offsets, which makes a null empty.
+
+    So only the other two readers tell these apart.
+    """
+    columns = topic.columns()
+    rows = python_values(table.scan().to_arrow())
+    check_rows("pyiceberg", topic, rows, lambda row: without_empty_structs(row, columns))
+
+
+def without_empty_structs(value: Any, column: Any) -> Any:
+    """Replaces each empty list of structs, and each empty map of structs, with null."""
+    match value, column:
+        case dict(), dict():
+            fields = {name: without_empty_structs(it, column[name]) for name, it in value.items()}
+            return type(value)(fields)
+        case list() | dict(), (_, dict()) if not value:
+            return None
+        case list(), (_, inner):
+            return [without_empty_structs(it, inner) for it in value]
+        case dict(), (_, inner):
+            return {key: without_empty_structs(it, inner) for key, it in value.items()}
+        case _:
+            return value
 
 
 def check_columns(topic: Topic, table: Any) -> None:

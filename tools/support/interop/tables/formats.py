@@ -16,7 +16,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-from shapes import Array, JsonText, Leaf, Map, Nullable, Pair, Record, Shape, Struct, text
+import shapes
+from shapes import Array, JsonText, Language, Leaf, Map, Nullable, Pair, Record, Shape, Struct, text
 
 # Imported by name, because the type checker runs without these packages.
 avro = import_module("confluent_kafka.schema_registry.avro")
@@ -344,6 +345,15 @@ def json_type(shape: Shape) -> Any:
             return {"type": "object", "properties": properties, "additionalProperties": False}
 
 
+def json_map(inner: Shape) -> Shape:
+    """A map whose values would be JSON text is JSON text as a whole."""
+    value = inner.inner if isinstance(inner, Nullable) else inner
+    if not isinstance(value, Leaf) or not isinstance(value.draw(Random())[1], JsonText):
+        return Map(inner)
+    as_text = converted(lambda random: shapes.draw(Map(inner), random)[0], JsonText)
+    return Leaf(json.dumps(json_type(Map(inner))), "string", as_text)
+
+
 def json_serializer(shape: Shape, registry: Any) -> Serializer:
     head = {"$schema": "http://json-schema.org/draft-07/schema#", "title": "Root"}
     schema = head | json_type(shape) | {"definitions": {"chain": JSON_CHAIN}}
@@ -355,12 +365,12 @@ def json_serializer(shape: Shape, registry: Any) -> Serializer:
 class Format:
     # Also the name of its topic.
     name: str
-    leaves: list[Leaf]
+    language: Language
     serializer: Callable[[Shape, Any], Serializer]
 
 
 FORMATS = [
-    Format("avro", AVRO_LEAVES, avro_serializer),
-    Format("protobuf", PROTOBUF_LEAVES, protobuf_serializer),
-    Format("json", JSON_LEAVES, json_serializer),
+    Format("avro", Language(AVRO_LEAVES), avro_serializer),
+    Format("protobuf", Language(PROTOBUF_LEAVES, nests_freely=False), protobuf_serializer),
+    Format("json", Language(JSON_LEAVES, map_of=json_map), json_serializer),
 ]

@@ -68,7 +68,7 @@ class DuckDb:
         return f"iceberg_scan('{self.lake.url.removeprefix('file://')}/{topic}')"
 
     def rows(self, source: str) -> list[Any]:
-        return python_values(self.connection.execute(f"from {source}").to_arrow_table())
+        return python_values(self.connection.sql(f"from {source}").to_arrow_table())
 
     def places(self, topic: str, condition: str = "true", *values: Any) -> list[tuple[int, int]]:
         """The partitions and offsets of the rows that meet the condition, in their order."""

@@ -148,13 +148,22 @@ def differences(expected: Any, found: Any, path: str = "") -> Iterator[str]:
             yield f"{path} is {found!r:.200} instead of {expected!r:.200}"
 
 
+@dataclass(frozen=True)
+class Language:
+    """The shapes that a format has."""
+
+    leaves: list[Leaf]
+    # Otherwise an array or a map contains only leaves and records.
+    nests_freely: bool = True
+    map_of: Callable[[Shape], Shape] = Map
+
+
 class Designer:
     """Makes the versions of one topic's schema."""
 
-    def __init__(self, leaves: list[Leaf], nests_freely: bool, random: Random) -> None:
-        """Without `nests_freely`, an array or a map contains only leaves and records."""
-        self.leaves = leaves
-        self.nests_freely = nests_freely
+    def __init__(self, language: Language, random: Random) -> None:
+        self.language = language
+        self.leaves = language.leaves
         self.random = random
         self.last_number = 0
 
@@ -174,8 +183,8 @@ class Designer:
 
     def shape(self, depth: int) -> Shape:
         inner = self.leaf_or_record(depth)
-        for _ in range(self.random.randrange(3 if self.nests_freely else 2)):
-            kind = self.random.choice([Nullable, Array, Map])
+        for _ in range(self.random.randrange(3 if self.language.nests_freely else 2)):
+            kind = self.random.choice([Nullable, Array, self.language.map_of])
             if kind is not Nullable or not isinstance(inner, Nullable):
                 inner = kind(inner)
         return inner

@@ -14,6 +14,7 @@ from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack
+from datetime import UTC, datetime
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -28,6 +29,11 @@ from writer import CHANGES, KINDS, PARTITIONS, Place, Topic, Writer
 PLACE, THALWEG, EXPORTER, WORK, RESULTS, SEED, ROUNDS, *JAVA = sys.argv[1:]
 TOPICS = [it.name for it in FORMATS]
 INTERVAL_SECONDS = 0.3
+
+
+def log(event: str) -> None:
+    with Path(RESULTS, "trial.txt").open("a") as file:
+        print(datetime.now(UTC).isoformat(), event, file=file)
 
 
 def answers(url: str) -> bool:
@@ -66,6 +72,7 @@ class Trial:
         return program
 
     def until(self, description: str, condition: Callable[[], bool]) -> None:
+        log(f"waiting until {description}")
         deadline = time.monotonic() + TIMEOUT_SECONDS
         while True:
             for program in self.programs:
@@ -229,6 +236,7 @@ class Trial:
                 with self.writer.lock:
                     for topic in self.writer.topics:
                         topic.change(changes[step])
+            log(fault.__name__)
             fault()
             self.faults[fault.__name__] += 1
             self.await_new_rows()
@@ -243,13 +251,15 @@ class Trial:
     def read_tables(self) -> int:
         """Returns the number of merges."""
         catalog = self.lake.catalog or f"http://{self.served_catalogs[0]}"
+        log("reading with Java")
         java_rows = readers.java_rows(JAVA, catalog, self.lake, TOPICS)
         merges = 0
         for topic in self.writer.topics:
+            log(f"reading {topic.name}")
             table = readers.pyiceberg_table(self.lake, topic.name)
             checks.check_columns(topic, table)
             checks.check_rows("Java", topic, java_rows[topic.name])
-            checks.check_rows("pyiceberg", topic, readers.python_values(table.scan().to_arrow()))
+            checks.check_pyiceberg_rows(topic, table)
             checks.check_rows("DuckDB", topic, self.duckdb.rows(self.duckdb.table(topic.name)))
             checks.check_filters(self.duckdb, topic, self.random)
             count = checks.count_merges(table)

@@ -54,7 +54,7 @@ class Topic:
         self.format = format
         self.registry = registry
         self.context = serialization.SerializationContext(self.name, "value")
-        self.designer = Designer(format.leaves, self.name != "protobuf", random)
+        self.designer = Designer(format.language, random)
         self.versions: list[Version] = []
         self.rows: dict[Place, Struct] = {}
         registry.set_compatibility(f"{self.name}-value", "NONE")
@@ -104,8 +104,8 @@ class Topic:
             case "unknown":
                 value = b"\0" + UNKNOWN_SCHEMA_ID.to_bytes(4) + b"\0" + binary(random)
             case _:
-                # In no format does a value begin with a number that never ends.
-                value = self.encoded(self.versions[-1], random)[0][:5] + b"\0" + b"\xff" * 12
+                # The schema's id, the index of a Protobuf message, and a number that never ends.
+                value = self.encoded(self.versions[-1], random)[0][:7] + b"\xff" * 12
         schema_id = int.from_bytes(value[1:5])
         return value, Struct(_record=Struct(bytes=value, error=AnyText(), schema_id=schema_id))
 
