@@ -102,7 +102,7 @@ fn failing_registry_leaves_no_row_undecoded() {
         Router::new().fallback(move || async move { (StatusCode::FORBIDDEN, refusal) });
     runtime.spawn(axum::serve(listener, forbidding).into_future());
     let forbidden = format!("run orders --follow --schema-registry http://{address}");
-    lake.export(&forbidden).failed(1, &["right"]);
+    lake.export(&forbidden).failed(1, &["needs `describe`"]);
 
     assert_eq!(lake.export("run orders").good().stdout, "orders: added 1 row\n");
 }
