@@ -6,8 +6,8 @@ use crate::code::codes;
 
 pub const SKIP_DAMAGED: &str = "--skip-damaged";
 
-const NEW_HISTORY: &str = "; export it to another place, or keep the table's rows and continue with \
-     `--new-history --from POSITION`";
+const NEW_HISTORY: &str = "; export it to another place, or keep the table's rows and continue \
+     with `--new-history --from POSITION`";
 
 codes! {
     /// The topic was deleted and created again, or this is another cluster. The export continues by
