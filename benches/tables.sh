@@ -36,7 +36,7 @@ stop() {
 
 # await <description> <condition>...: fails if a running program ends first.
 await() {
-    local deadline=$((SECONDS + 900))
+    local pid deadline=$((SECONDS + 900))
     until "${@:2}"; do
         [ "$SECONDS" -lt "$deadline" ] || fail "waited in vain until $1"
         for pid in "${running[@]}"; do
@@ -126,7 +126,10 @@ iceberg.control.commit.interval-ms = 15000
 END
 }
 
-sink_has_all_rows() { grep -qsE "\"total-records\" ?: ?\"$records\"" "$work"/lake/topics/orders/metadata/v*.metadata.json; }
+sink_has_all_rows() {
+    ! grep -qs 'Task is being killed' "$work/program.txt" || fail "the sink has failed: $(head -n 30 "$work/program.txt")"
+    grep -qsE "\"total-records\" ?: ?\"$records\"" "$work"/lake/topics/orders/metadata/v*.metadata.json
+}
 
 # run_sink <round>: sets `theirs` like `ours`.
 run_sink() {
@@ -187,7 +190,8 @@ row_commits() {
     note "current data files after $(grouped "$commits") small commits" "$(table_status trickle | sum files)"
 }
 
-fetch_kafka || fail "did not run: $missing"
+# The sink needs a class that Kafka 4.4 no longer has.
+KAFKA_VERSION=4.3.2 fetch_kafka || fail "did not run: $missing"
 sink_jars=$PWD/target/bench-tables/jars
 fetch_jars benches/tables/pom.xml "$sink_jars" || fail "did not run: $missing"
 iceberg_version=$(sed -n 's|.*<iceberg.version>\(.*\)</iceberg.version>.*|\1|p' benches/tables/pom.xml)
@@ -195,7 +199,7 @@ iceberg_version=$(sed -n 's|.*<iceberg.version>\(.*\)</iceberg.version>.*|\1|p' 
 # A broker would take it for a setting.
 unset THALWEG_EXPORT
 begin_run tables
-trap 'stop; stop_thalweg; rm -rf "$work"' EXIT
+trap 'stop; stop_thalweg; cp "$work/program.txt" "$results/" 2>/dev/null || true; rm -rf "$work"' EXIT
 
 class_path="$work/classes:$sink_jars/*:$kafka_jars/*"
 java_options=(--enable-native-access=ALL-UNNAMED -Dorg.slf4j.simpleLogger.defaultLogLevel=error -cp "$class_path")
