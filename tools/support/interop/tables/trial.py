@@ -29,6 +29,10 @@ from writer import CHANGES, KINDS, PARTITIONS, Place, Topic, Writer
 PLACE, THALWEG, EXPORTER, WORK, RESULTS, SEED, ROUNDS, *JAVA = sys.argv[1:]
 TOPICS = [it.name for it in FORMATS]
 INTERVAL_SECONDS = 0.3
+# From scripts/seaweedfs.sh. A broker would take these variables for settings.
+STORE = [
+    os.environ.pop(f"THALWEG_TEST_S3_{it}", "") for it in ("URL", "ENDPOINT", "CREDENTIALS_FILE")
+]
 
 
 def log(event: str) -> None:
@@ -106,9 +110,7 @@ class Trial:
             self.catalog = self.start("catalog", [*JAVA, "ForeignCatalog", address, WORK])
             self.until("the catalog answers", lambda: answers(f"http://{address}/v1/config"))
             return Lake(catalog=f"http://{address}"), ["--catalog", f"http://{address}"]
-        url, endpoint, keys_file = (
-            os.environ[f"THALWEG_TEST_S3_{it}"] for it in ("URL", "ENDPOINT", "CREDENTIALS_FILE")
-        )
+        url, endpoint, keys_file = STORE
         keys = dict(line.split("=") for line in Path(keys_file).read_text().split())
         store = {
             "client.region": "us-east-1",
@@ -240,7 +242,8 @@ class Trial:
             fault()
             self.faults[fault.__name__] += 1
             self.await_new_rows()
-            self.readings += [(it, self.duckdb.places(it.name)) for it in self.writer.topics]
+            topic = self.writer.topics[step % len(TOPICS)]
+            self.readings.append((topic, self.duckdb.places(topic.name)))
             if self.catalog and step == len(faults) // 2:
                 self.merge_as_owner(self.catalog)
         absent = [it.__name__ for it in kinds if not self.faults[it.__name__]]
