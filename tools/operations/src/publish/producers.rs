@@ -7,10 +7,11 @@
 use std::collections::{HashMap, VecDeque};
 use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_client::{Client, Producer, TopicId};
+use thalweg_safeguards::MutexExt;
 use tokio::time::timeout;
 
 use super::check::TopicRules;
@@ -90,14 +91,14 @@ impl ProducerPool {
     }
 
     fn take_idle(&self, purpose: Purpose) -> Option<Producer> {
-        let mut idle = lock(&self.idle);
+        let mut idle = self.idle.locked();
         let index = idle.iter().rposition(|(suits, _)| *suits == purpose)?;
         idle.remove(index).map(|(_, producer)| producer)
     }
 
     /// Takes back a producer whose records were all stored.
     pub(super) fn keep(&self, purpose: Purpose, producer: Producer) {
-        let mut idle = lock(&self.idle);
+        let mut idle = self.idle.locked();
         if idle.len() >= IDLE_MAX {
             idle.pop_front();
         }
@@ -110,7 +111,7 @@ impl ProducerPool {
         client: &Client,
         purpose: Purpose,
     ) -> Result<Option<ProducerShare<'_>>, Failure> {
-        let existing = lock(&self.shared).get(&purpose).cloned();
+        let existing = self.shared.locked().get(&purpose).cloned();
         let shared = match existing {
             Some(shared) => shared,
             None => self.share(purpose, purpose.build(client).await?),
@@ -121,7 +122,7 @@ impl ProducerPool {
 
     /// Returns the producer of another request, if that request was faster.
     fn share(&self, purpose: Purpose, producer: Producer) -> Arc<SharedProducer> {
-        let mut all = lock(&self.shared);
+        let mut all = self.shared.locked();
         if all.len() >= SHARED_MAX
             && let Some(other) = all.keys().copied().find(|other| *other != purpose)
         {
@@ -177,15 +178,11 @@ impl Drop for ProducerShare<'_> {
         if self.is_settled {
             return;
         }
-        let mut all = lock(&self.pool.shared);
+        let mut all = self.pool.shared.locked();
         if all.get(&self.purpose).is_some_and(|shared| Arc::ptr_eq(shared, &self.shared)) {
             all.remove(&self.purpose);
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

@@ -55,7 +55,8 @@ const ORDER: &[(&str, &str)] = &[
     ),
     (
         "tools/operations",
-        "protocol sasl tls verdicts client units config problems progress registry-client",
+        "protocol sasl tls verdicts client safeguards units config problems progress \
+         registry-client",
     ),
     (
         "tools/migration",
