@@ -6,7 +6,7 @@ use clap::Args;
 use thalweg_command::console::Console;
 use thalweg_operations::Warned;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::topics::{self, TopicCreation, TopicRequest};
+use thalweg_operations::topics::{self, CreationOptions, TopicCreation};
 use thalweg_operations::values;
 
 use crate::connect::Connect;
@@ -44,12 +44,12 @@ impl CreateArgs {
         let names: Vec<_> = self.names.iter().filter(|name| seen.insert(*name)).cloned().collect();
         // Check several topics first: if one cannot be created, none is.
         if names.len() > 1 && !self.validate {
-            let check = TopicRequest { validate: true, ..self.request() };
-            for checked in topics::create_all(&admin, &check, &names).await? {
+            let check = CreationOptions { validate: true, ..self.options() };
+            for checked in topics::create_all(&admin, &names, check).await? {
                 checked?;
             }
         }
-        let creations = topics::create_all(&admin, &self.request(), &names).await?;
+        let creations = topics::create_all(&admin, &names, self.options()).await?;
         let mut told = BTreeSet::new();
         let mut first_failure = None;
         for (name, creation) in names.iter().zip(creations) {
@@ -75,13 +75,11 @@ impl CreateArgs {
         first_failure.map_or(Ok(()), Err)
     }
 
-    /// The request for each of the names.
-    fn request(&self) -> TopicRequest {
-        TopicRequest {
-            topic: String::new(),
+    fn options(&self) -> CreationOptions<'_> {
+        CreationOptions {
             partitions: self.partitions,
             replication_factor: self.replication_factor,
-            configs: self.configs.clone(),
+            configs: &self.configs,
             if_not_exists: self.if_not_exists,
             validate: self.validate,
         }

@@ -54,7 +54,17 @@ pub struct TopicCreation {
     pub insync_replicas_min: Option<usize>,
 }
 
-impl TopicRequest {
+/// The parts of a [`TopicRequest`] that several topics can share.
+#[derive(Clone, Copy, Debug)]
+pub struct CreationOptions<'a> {
+    pub partitions: Option<i32>,
+    pub replication_factor: Option<i16>,
+    pub configs: &'a [(String, String)],
+    pub if_not_exists: bool,
+    pub validate: bool,
+}
+
+impl CreationOptions<'_> {
     fn new_topic(&self, name: &str, kept: &BTreeMap<String, String>) -> NewTopic {
         let mut topic = NewTopic::new(name);
         if let Some(count) = self.partitions {
@@ -72,37 +82,42 @@ pub fn create<'a>(
     admin: &'a Admin,
     request: &'a TopicRequest,
 ) -> BoxFuture<'a, Result<Warned<TopicCreation>, Failure>> {
-    Box::pin(async move {
-        create_all(admin, request, std::slice::from_ref(&request.topic)).await?.remove(0)
-    })
+    let options = CreationOptions {
+        partitions: request.partitions,
+        replication_factor: request.replication_factor,
+        configs: &request.configs,
+        if_not_exists: request.if_not_exists,
+        validate: request.validate,
+    };
+    let names = std::slice::from_ref(&request.topic);
+    Box::pin(async move { create_all(admin, names, options).await?.remove(0) })
 }
 
 type Creation = Result<Warned<TopicCreation>, Failure>;
 
-/// Like [`create`], for these different names instead of the request's own. Each topic succeeds or
-/// fails on its own.
+/// Creates topics with these different names. Each topic succeeds or fails on its own.
 pub fn create_all<'a>(
     admin: &'a Admin,
-    request: &'a TopicRequest,
     names: &'a [String],
+    options: CreationOptions<'a>,
 ) -> BoxFuture<'a, Result<Vec<Creation>, Failure>> {
     Box::pin(async move {
-        refuse_seconds(&request.configs)?;
-        settings::check_counts(request.partitions, request.replication_factor)?;
-        let kept = retention_to_keep(admin, None, &request.configs).await;
-        let topics = names.iter().map(|name| request.new_topic(name, &kept)).collect();
-        let results = if request.validate {
+        refuse_seconds(options.configs)?;
+        settings::check_counts(options.partitions, options.replication_factor)?;
+        let kept = retention_to_keep(admin, None, options.configs).await;
+        let topics = names.iter().map(|name| options.new_topic(name, &kept)).collect();
+        let results = if options.validate {
             admin.validate_topics(topics).await
         } else {
             admin.create_topics(topics).await
         };
         let is_accepted = |error: &AdminError| {
-            request.if_not_exists && error.code() == Some(ErrorCode::TopicExists)
+            options.if_not_exists && error.code() == Some(ErrorCode::TopicExists)
         };
         let present = names
             .iter()
             .zip(&results)
-            .filter(|(_, result)| result.as_ref().map_or_else(is_accepted, |_| !request.validate));
+            .filter(|(_, result)| result.as_ref().map_or_else(is_accepted, |_| !options.validate));
         let present: Vec<_> = present.map(|(name, _)| name.clone()).collect();
         let described = admin.describe_named_topics(&present).await.map(|topics| {
             topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect::<HashMap<_, _>>()
@@ -111,9 +126,9 @@ pub fn create_all<'a>(
             let found = described.as_ref().map(|described| described.get(name));
             match (result, found) {
                 // The topic is created, so leave out the details that are not available.
-                (Ok(topic), found) => Ok(created(request, topic, found.ok().flatten(), &kept)),
+                (Ok(topic), found) => Ok(created(options, topic, found.ok().flatten(), &kept)),
                 (Err(error), Ok(Some(topic))) if is_accepted(&error) => {
-                    let warnings = check_existing(topic, &request.configs)?.into_iter().collect();
+                    let warnings = check_existing(topic, options.configs)?.into_iter().collect();
                     Ok(Warned { result: existing(topic), warnings })
                 }
                 (Err(error), Err(cause)) if is_accepted(&error) => Err(cause.clone().into()),
@@ -125,7 +140,7 @@ pub fn create_all<'a>(
 }
 
 fn created(
-    request: &TopicRequest,
+    options: CreationOptions<'_>,
     CreatedTopic { name, id, partitions, replication_factor }: CreatedTopic,
     described: Option<&DescribedTopic>,
     kept: &BTreeMap<String, String>,
@@ -139,7 +154,7 @@ fn created(
     warnings.extend(described.and_then(minimum_warning));
     let result = TopicCreation {
         summary: TopicSummary::new(name, id, partitions, replication_factor),
-        created: !request.validate,
+        created: !options.validate,
         existed: false,
         insync_replicas_min: described.map(insync_replicas_min),
     };

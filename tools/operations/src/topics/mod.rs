@@ -23,7 +23,7 @@ mod validation;
 
 pub use alter::{Factor, TopicChange, TopicDone, alter};
 pub use count::RecordCount;
-pub use create::{TopicCreation, TopicRequest, create, create_all};
+pub use create::{CreationOptions, TopicCreation, TopicRequest, create, create_all};
 pub use delete::{
     DeletedRange, DeletionOptions, DeletionPreview, NewStart, TopicDeletion, TopicDeletionPreview,
     delete, delete_records, plan_deletion, space_warnings,
