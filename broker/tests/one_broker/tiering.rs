@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use thalweg_client::admin::{AttachRemote, ErasureRange, PartitionTiers};
-use thalweg_client::{AlterTopic, Client, Compression};
+use thalweg_client::{AlterTopic, Client, Compression, Record};
 use thalweg_cluster::{Catalog, CatalogName};
-use thalweg_config::Text;
+use thalweg_config::{BrokerConfig, Text};
 use thalweg_harness::until_async;
 use thalweg_protocol::Offset;
 use thalweg_storage::object::ObjectName;
@@ -20,13 +21,15 @@ fn start(store: &Path) -> Fixture {
 }
 
 fn start_with_sweep_delay(store: &Path, delay: Millis) -> Fixture {
-    Fixture::start_with(|config| {
-        config.tiering.url = Some(Text(format!("file://{}", store.display())));
-        config.tiering.interval_ms = Millis::new(100);
-        config.tiering.upload_delay_ms = Millis::new(100);
-        config.tiering.sweep_delay_ms = delay;
-        config.storage.retention_check_interval_ms = Millis::new(100);
-    })
+    Fixture::start_with(|config| configure(config, store, delay))
+}
+
+fn configure(config: &mut BrokerConfig, store: &Path, sweep_delay: Millis) {
+    config.tiering.url = Some(Text(format!("file://{}", store.display())));
+    config.tiering.interval_ms = Millis::new(100);
+    config.tiering.upload_delay_ms = Millis::new(100);
+    config.tiering.sweep_delay_ms = sweep_delay;
+    config.storage.retention_check_interval_ms = Millis::new(100);
 }
 
 async fn tiers(client: &Client) -> Option<PartitionTiers> {
@@ -102,6 +105,32 @@ async fn deleted_records_leave_the_first_object() {
     until_async("the records leave the store", async || numbers_in(store.path()) == kept).await;
     let verified = client.admin().verify_remote("old", 0, Offset::new(41), true).await.unwrap();
     assert!(verified.damaged.is_empty(), "{verified:?}");
+}
+
+#[tokio::test]
+async fn upload_thins_its_first_batch_only_from_version_9() {
+    for (version, first_stored) in [(8, 0), (9, 4)] {
+        let store = tempfile::tempdir().unwrap();
+        let fixture = Fixture::start_with(|config| {
+            configure(config, store.path(), Millis::hours(1));
+            config.initial_metadata_version = Some(version);
+        });
+        let client = fixture.client();
+        create(&client, "old", 1, &[]).await;
+        let builder = client.producer().compression(Compression::None);
+        let producer = builder.linger(Duration::from_mins(1)).build().await.unwrap();
+        for value in numbered(&"x".repeat(500), 10) {
+            drop(producer.send(Record::to("old").partition(0).value(&value)).await.unwrap());
+        }
+        producer.flush().await.unwrap();
+        client.admin().delete_records("old", 0, 4).await.unwrap();
+        let tiered = AlterTopic::new("old").set("remote.storage.enable", "true");
+        client.admin().alter_topic(tiered).await.unwrap();
+        let saved =
+            async || tiers(&client).await.and_then(|it| it.saved_end) == Some(Offset::new(10));
+        until_async("the records are saved", saved).await;
+        assert_eq!(numbers_in(store.path()), (first_stored..10).collect(), "version {version}");
+    }
 }
 
 /// The file of the object with this offset.
@@ -182,6 +211,43 @@ async fn new_cluster_takes_the_store_over() {
 }
 
 #[tokio::test]
+async fn new_cluster_attaches_thinned_and_emptied_batches() {
+    let store = tempfile::tempdir().unwrap();
+    let former = start(store.path());
+    let client = former.client();
+    fill(&client).await;
+    let id = client.admin().describe_topic("old").await.unwrap().id;
+    client.admin().delete_records("old", 0, 1).await.unwrap();
+    // A batch has at most four records, so the last range empties the end of the log.
+    let ranges = [(20, 21), (90, 100)]
+        .map(|(start, end)| ErasureRange::new(Offset::new(start)..Offset::new(end), None));
+    let number = client.admin().erase_records("old", id, 0, &ranges).await.unwrap();
+    let has_ended =
+        async || client.admin().erasures(&[id]).await.unwrap().iter().any(|it| it.ended >= number);
+    until_async("the order ends", has_ended).await;
+    let has_log_start = |catalog: &Catalog| {
+        catalog.image().tiering().heads().any(|(_, head)| head.log_start == Offset::new(1))
+    };
+    until_async("a catalog has the log start", async || has_catalog(store.path(), has_log_start))
+        .await;
+    drop(former);
+
+    let fixture = start(store.path());
+    let client = fixture.client();
+    assert!(
+        client.admin().attach_remote(AttachRemote::new().take_over(true)).await.unwrap().is_adopted
+    );
+    publish(&client.producer().build().await.unwrap(), "old", 0, &numbered("new", 1)).await;
+    let kept: Vec<i64> = (1..20).chain(21..90).chain([100]).collect();
+    let records = read(&client, "old", kept.len()).await;
+    assert_eq!(records.iter().map(|it| it.offset.get()).collect::<Vec<_>>(), kept);
+    let all = numbered(&"x".repeat(500), 100);
+    assert_eq!(values(&records), [&all[1..20], &all[21..90], &numbered("new", 1)[..]].concat());
+    let verified = client.admin().verify_remote("old", 0, Offset::new(1), true).await.unwrap();
+    assert!(verified.damaged.is_empty(), "{verified:?}");
+}
+
+#[tokio::test]
 async fn retention_raises_the_log_start_in_the_store() {
     let store = tempfile::tempdir().unwrap();
     let fixture = start(store.path());
@@ -206,14 +272,14 @@ async fn switching_off_needs_consent_and_empties_the_store() {
     until_async("the objects are swept", async || count_objects(store.path()) == 0).await;
 }
 
-fn has_catalog_with_trash(store: &Path) -> bool {
+fn has_catalog(store: &Path, is_wanted: impl Fn(&Catalog) -> bool) -> bool {
     let folder = store.join(thalweg_storage::object::CATALOG_FOLDER);
     let decode = |entry: std::fs::DirEntry| {
         let name = CatalogName::parse(entry.file_name().to_str()?)?;
         Catalog::decode(name, &std::fs::read(entry.path()).ok()?.into()).ok()
     };
     let mut catalogs = std::fs::read_dir(folder).unwrap().flatten().filter_map(decode);
-    catalogs.any(|catalog| catalog.image().has_trash())
+    catalogs.any(|catalog| is_wanted(&catalog))
 }
 
 #[tokio::test]
@@ -227,7 +293,8 @@ async fn new_cluster_restores_a_topic_from_the_store() {
     let topic = put_into_trash(&client, "old").await;
     let bytes = client.admin().list_trash().await.unwrap()[0].bytes;
     assert!(bytes >= 100 * 500, "the size lacks the records in the store: {bytes}");
-    until_async("a catalog has the deletion", async || has_catalog_with_trash(store.path())).await;
+    let has_deletion = async || has_catalog(store.path(), |it| it.image().has_trash());
+    until_async("a catalog has the deletion", has_deletion).await;
     drop(former);
 
     let fixture = start(store.path());

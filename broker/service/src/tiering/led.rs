@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use thalweg_cluster::Image;
+use thalweg_cluster::{ERASURE_SINCE, Image};
 use thalweg_partition::{Partition, PartitionTable, TierSettings};
-use thalweg_protocol::erasure::ErasedOffsets;
-use thalweg_protocol::{DirectoryId, LeaderEpoch, TopicPartition};
+use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::Head;
-use thalweg_storage::object::PendingMarker;
+use thalweg_storage::object::{PendingMarker, Thinning};
 
 /// A tiered partition, with the leader epoch and the head of one image.
 #[derive(Clone, Debug)]
@@ -16,8 +15,8 @@ pub struct Led {
     pub epoch: LeaderEpoch,
     pub head: Option<Head>,
     pub pending_markers: Vec<PendingMarker>,
-    /// The offsets of the partition's order. A new order begins a leader epoch.
-    pub erased: Option<Arc<ErasedOffsets>>,
+    /// The records that its objects leave out. A new order begins a leader epoch.
+    pub thinning: Thinning,
     pub settings: TierSettings,
 }
 
@@ -40,11 +39,22 @@ pub fn led_partitions(table: &PartitionTable, image: &Image) -> Vec<Led> {
             epoch,
             head: image.tiering().head(topic_partition),
             pending_markers,
-            erased: image.erasures().order(topic_partition).map(|order| Arc::clone(&order.offsets)),
+            thinning: thinning(image, topic_partition),
             settings,
         })
     };
     image.tiered_topics().flat_map(|topic| topic.partition_ids()).filter_map(led).collect()
+}
+
+/// Deleted records stay in their batch until the metadata version excludes leaders of 0.6.0. Those
+/// mend an object from whole batches, which would not fit a thinned one.
+fn thinning(image: &Image, topic_partition: TopicPartition) -> Thinning {
+    let head = image.tiering().head(topic_partition);
+    let head = head.filter(|_| image.metadata_version() >= ERASURE_SINCE);
+    Thinning {
+        log_start: head.map_or(Offset::ZERO, |head| head.log_start),
+        erased: image.erasures().order(topic_partition).map(|order| Arc::clone(&order.offsets)),
+    }
 }
 
 pub(super) fn leads_exactly(partition: &Partition, epoch: LeaderEpoch) -> bool {

@@ -18,9 +18,7 @@
 //! are. Reads no clock and starts no task.
 
 use thalweg_protocol::{Offset, TopicPartition};
-use thalweg_storage::object::{
-    BuiltObject, ObjectLimits, ObjectName, ObjectRef, Thinning, Trailer,
-};
+use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectName, ObjectRef, Trailer};
 use thalweg_tiering::{
     Chain, Condition, Depth, ObjectRange, Objects, RemoteError, StoreErrorKind, loss_mark,
 };
@@ -94,18 +92,15 @@ impl<B: Fn(BuildOrder) -> F, F: Future<Output = Result<BuiltObject, String>>> Me
     /// objects.
     async fn store_again(&self, chain: &Chain, object: &ObjectRef) -> Result<u64, String> {
         let name = object.name;
+        let earlier = self.objects.list_before(chain, name.first).await;
         let mut order = BuildOrder {
             leader_epoch: self.led.epoch,
             offsets: name.first..name.end,
             name_epoch: name.epoch,
             name_random: self.random,
-            earlier: self
-                .objects
-                .list_before(chain, name.first)
-                .await
-                .map_err(|it| it.to_string())?,
+            earlier: earlier.map_err(|it| it.to_string())?.since(chain.log_start),
             pending_markers: Vec::new(),
-            thinning: Thinning { log_start: chain.log_start, erased: self.led.erased.clone() },
+            thinning: self.led.thinning.clone(),
             limits: self.limits,
         };
         let local_start = self.led.partition.reader().local_start();

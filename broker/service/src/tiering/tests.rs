@@ -55,7 +55,7 @@ fn waiting_partitions(partitions: i32, backlog_bytes: u64) -> Vec<UploadFacts> {
         directory: DirectoryId::from_bytes([u8::from(index > 2); 16]),
         epoch: LeaderEpoch::new(3),
         head: Head::at(Offset::ZERO),
-        erased: None,
+        thinning: Thinning::below(Offset::ZERO),
         is_enabled: true,
         pending_markers: Vec::new(),
         local_start: Offset::ZERO,
@@ -220,7 +220,7 @@ async fn backlog_is_measured_only_after_a_change() {
         epoch: LeaderEpoch::FIRST,
         head: None,
         pending_markers: Vec::new(),
-        erased: None,
+        thinning: Thinning::below(Offset::ZERO),
         settings,
     };
     // The paused clock does not advance while a blocking thread works.
@@ -241,7 +241,7 @@ fn old_image_does_not_raise_the_log_start() {
         epoch: LeaderEpoch::FIRST,
         head: None,
         pending_markers: Vec::new(),
-        erased: None,
+        thinning: Thinning::below(Offset::ZERO),
         settings,
     };
     let round =

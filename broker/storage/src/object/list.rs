@@ -104,7 +104,8 @@ impl ObjectList {
     }
 
     /// The list without the entries that lie below `log_start`.
-    pub(super) fn since(&self, log_start: Offset) -> Self {
+    #[must_use]
+    pub fn since(&self, log_start: Offset) -> Self {
         Self { entries: self.entries.iter().filter(|it| it.end() > log_start).copied().collect() }
     }
 

@@ -43,7 +43,7 @@ pub(super) async fn erase_in_store(
     loop {
         let mut all = next_led(&mut updates).await;
         let image = options.metadata.image();
-        all.retain(|led| led.erased.is_some() && is_awaited(&image, led));
+        all.retain(|led| led.thinning.erased.is_some() && is_awaited(&image, led));
         let mut former = std::mem::take(&mut known);
         for Led { partition, .. } in all {
             let topic_partition = partition.topic_partition();

@@ -5,10 +5,8 @@
 //! For offsets that no replica has, the object is a [lost range](crate::tiering::losses).
 
 use std::ops::Range;
-use std::sync::Arc;
 
 use thalweg_partition::Partition;
-use thalweg_protocol::erasure::ErasedOffsets;
 use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset, TopicName, TopicPartition};
 use thalweg_storage::object::{
     BuiltObject, ObjectLimits, ObjectList, ObjectRequest, PendingMarker, Thinning,
@@ -25,8 +23,8 @@ pub struct UploadFacts {
     pub epoch: LeaderEpoch,
     pub head: Head,
     pub pending_markers: Vec<PendingMarker>,
-    /// The offsets of the partition's order.
-    pub erased: Option<Arc<ErasedOffsets>>,
+    /// The records that its objects leave out.
+    pub thinning: Thinning,
     /// False if the topic has stopped its uploads.
     pub is_enabled: bool,
     pub local_start: Offset,
@@ -59,7 +57,7 @@ impl UploadFacts {
             epoch: led.epoch,
             head: led.head?,
             pending_markers: led.pending_markers.clone(),
-            erased: led.erased.clone(),
+            thinning: led.thinning.clone(),
             is_enabled: led.settings.uploads,
             uploadable_end: led.partition.uploadable_end(),
             local_start: led.partition.reader().local_start(),

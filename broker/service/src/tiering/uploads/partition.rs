@@ -19,9 +19,7 @@ use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_safeguards::invariant;
 use thalweg_safeguards::invariants::Violation;
 use thalweg_storage::Head;
-use thalweg_storage::object::{
-    BuiltObject, ObjectLimits, ObjectList, ObjectRef, PendingMarker, Thinning,
-};
+use thalweg_storage::object::{BuiltObject, ObjectLimits, ObjectList, ObjectRef, PendingMarker};
 use thalweg_tiering::Chain;
 
 use super::arrivals::Arrivals;
@@ -231,9 +229,9 @@ impl PartitionUploads {
             offsets: self.next_offset()..facts.uploadable_end,
             name_epoch: facts.epoch,
             name_random,
-            earlier: self.earlier.clone().unwrap_or_default(),
+            earlier: self.earlier.as_ref().map_or_default(|it| it.since(facts.head.log_start)),
             pending_markers: last_markers.unwrap_or(&facts.pending_markers).clone(),
-            thinning: Thinning { log_start: facts.head.log_start, erased: facts.erased.clone() },
+            thinning: facts.thinning.clone(),
             limits,
         };
         if planted(Defect::ReuseObjectNames) {
