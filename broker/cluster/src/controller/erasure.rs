@@ -2,7 +2,7 @@
 //!
 //! | request | accepted if | effect |
 //! |---|---|---|
-//! | order | the leader epoch is current; the topic is neither protected nor internal, and no merge holds it | adds the ranges and the offsets below the log start, and raises the number, unless the request only repeats the open order |
+//! | order | the leader epoch is current; the topic is neither protected nor internal, and no merge holds it | adds the ranges and the offsets below the log start, and raises the number, unless the request only repeats the open or the last order |
 //! | confirm | the number and the partition epoch are current | records the copy; the last copy ends the order |
 //!
 //! Nothing revokes an order, so a replica carries it out whatever the settings have become.
@@ -16,7 +16,7 @@ use super::partition_draft::PartitionDraft;
 use super::plan::ControllerPlan;
 use super::protection::check_unprotected;
 use super::{Refusal, Rules, replicas};
-use crate::metadata::erasures::{EndedErasures, ErasedCopy, ErasureOrder};
+use crate::metadata::erasures::{EndedErasures, ErasedCopy};
 use crate::metadata::field::fields;
 use crate::metadata::image::{Configs, Image, PartitionEpoch, Topic};
 use crate::metadata::record::{ErasureConfirmed, ErasureEnded, ErasureOrdered, MetadataRecord};
@@ -72,10 +72,9 @@ pub(crate) fn order_erasure(
         includes_earlier_epochs: true,
     };
     if asked.ranges.is_empty()
-        && let Some(order) = image.erasures().order(partition)
-        && already_covers(order, topic, deleted, rules)
+        && let Some(number) = covering_order(image, topic, partition, deleted, rules)
     {
-        return Ok((Vec::new(), order.number));
+        return Ok((Vec::new(), number));
     }
     let open = image.erasures().order(partition).map_or(0, |order| order.number);
     // With the index, a cluster that was recovered from older metadata rarely repeats a number.
@@ -98,22 +97,26 @@ pub(crate) fn order_erasure(
     Ok((plan.into_records(), number))
 }
 
-/// Whether an open order serves a request for the `deleted` offsets alone, so that its
-/// confirmations may stay. In a compacted topic it never does: they may be older than the last
-/// compaction.
-fn already_covers(
-    order: &ErasureOrder,
+/// The number of the open order, or else of the last one, if it serves a request for the `deleted`
+/// offsets alone. No order does in a later leader epoch, which may have other records at those
+/// offsets, or in a compacted topic, which may have been compacted since its confirmations.
+fn covering_order(
+    image: &Image,
     topic: &Topic,
+    partition: TopicPartition,
     deleted: ErasedRange,
     rules: &Rules,
-) -> bool {
-    let covers = |range: ErasedRange| {
-        // The order itself has begun the next epoch of a tiered partition.
-        let epoch = if topic.is_tiered() { range.leader_epoch.next() } else { range.leader_epoch };
-        range.includes_earlier_epochs && deleted.end <= range.end && deleted.leader_epoch <= epoch
+) -> Option<u64> {
+    let ended = image.erasures().ended(partition);
+    let (number, range) = match image.erasures().order(partition) {
+        Some(order) => (order.number, order.deleted()?),
+        None => (ended.last, ended.deleted.filter(|_| ended.with_store == topic.is_tiered())?),
     };
+    // The order itself has begun the next epoch of a tiered partition.
+    let epoch = if topic.is_tiered() { range.leader_epoch.next() } else { range.leader_epoch };
     let config = TopicConfig::resolve(&rules.topic_defaults, &topic.configs);
-    !config.cleanup_policy.compacts() && order.offsets.ranges().any(covers)
+    let covers = deleted.end <= range.end && deleted.leader_epoch <= epoch;
+    (covers && !config.cleanup_policy.compacts()).then_some(number)
 }
 
 fn check_topic(
@@ -170,7 +173,12 @@ fn confirm(image: &Image, confirmation: ErasureConfirmation) -> Option<MetadataR
     if awaited != [copy] {
         return Some(ErasureConfirmed { partition, copy, partition_epoch }.into());
     }
-    let mut ended = EndedErasures { last: order.number, ..image.erasures().ended(partition) };
+    let mut ended = EndedErasures {
+        last: order.number,
+        deleted: order.deleted(),
+        with_store: image.topic(partition.topic)?.is_tiered(),
+        ..image.erasures().ended(partition)
+    };
     if order.names_records {
         ended.last_with_records = order.number;
     }

@@ -2,7 +2,7 @@
 //!
 //! An *order* names records that every copy of a partition must remove. A copy *confirms* once it
 //! has none of them and cannot get any back. The order ends when all copies have confirmed, and
-//! only its number remains. `controller/erasure.rs` has the rules.
+//! only its number and its deleted offsets remain. `controller/erasure.rs` has the rules.
 //!
 //! A confirmation counts only in the partition epoch in which the copy was checked. That suffices,
 //! because a replica copies committed records only outside the ISR, and each change of the ISR
@@ -42,6 +42,10 @@ fields! {
         pub last: u64,
         /// The last order that has named records besides the deleted ones.
         pub last_with_records: u64,
+        /// The [deleted offsets](ErasureOrder::deleted) of the last order.
+        pub deleted: Option<ErasedRange>,
+        /// Whether the store has confirmed the last order.
+        pub with_store: bool,
     }
 }
 
@@ -57,6 +61,15 @@ pub struct ErasureOrder {
     pub names_records: bool,
     /// The copies that have confirmed this number, each with the partition epoch of its check.
     pub(super) confirmed: BTreeMap<ErasedCopy, i32>,
+}
+
+impl ErasureOrder {
+    /// The offsets below the log start that its latest request has named, if there are any.
+    pub fn deleted(&self) -> Option<ErasedRange> {
+        let ranges = self.offsets.ranges();
+        let deleted = ranges.filter(|it| it.start == Offset::ZERO && it.includes_earlier_epochs);
+        deleted.max_by_key(|range| range.leader_epoch)
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use thalweg_protocol::{ErrorCode, TimestampMs};
 use super::topics::{alter, change, delete};
 use super::*;
 use crate::controller::{ErasureConfirmation, NewErasure};
-use crate::metadata::erasures::{EndedErasures, ErasedCopy};
+use crate::metadata::erasures::ErasedCopy;
 
 const TIERED: [(&str, Option<&str>); 1] = [("remote.storage.enable", Some("true"))];
 
@@ -35,6 +35,12 @@ impl ControllerCluster {
 
     fn erase(&mut self, count: i64) -> Result<u64, ErrorCode> {
         self.order_erasure(self.new_erasure(topic_partition(0), count))
+    }
+
+    fn erase_deleted(&mut self, log_start: i64) -> u64 {
+        let log_start = Offset::new(log_start);
+        let order = NewErasure { log_start, ..self.new_erasure(topic_partition(0), 0) };
+        self.order_erasure(order).unwrap()
     }
 
     /// Confirms in the current partition epoch. Broker 0 stands for the store.
@@ -81,10 +87,10 @@ fn order_ends_with_the_last_current_confirmation() {
     cluster.confirm(second, &[3, 1, 2]);
     assert_eq!(cluster.image.erasures().orders().len(), 0);
 
-    let third = cluster.erase(0).unwrap();
+    let third = cluster.erase_deleted(11);
     cluster.confirm(third, &[1, 2, 3]);
-    let ended = EndedErasures { last: third, last_with_records: second };
-    assert_eq!(cluster.image.erasures().ended(topic_partition(0)), ended);
+    let ended = cluster.image.erasures().ended(topic_partition(0));
+    assert_eq!((ended.last, ended.last_with_records), (third, second));
     assert!(first < second && second < third);
 }
 
@@ -102,6 +108,31 @@ fn request_that_adds_nothing_keeps_the_confirmations() {
     let mut cluster = ControllerCluster::with_partition(&[("cleanup.policy", "compact")]);
     let first = cluster.erase(0).unwrap();
     assert!(cluster.erase(0).unwrap() > first, "a compaction may have run in between");
+}
+
+#[test]
+fn repeated_request_after_the_end_changes_nothing() {
+    let mut cluster = ControllerCluster::with_partition(&[]);
+    let mut numbers = Vec::new();
+    let mut erase_twice = |cluster: &mut ControllerCluster, log_start| {
+        let number = cluster.erase_deleted(log_start);
+        cluster.confirm(number, &[1, 2, 3, 0]);
+        let before = cluster.partition(0).leader_epoch;
+        assert_eq!(cluster.erase_deleted(log_start), number);
+        assert_eq!(cluster.image.erasures().orders().len(), 0);
+        assert_eq!(cluster.partition(0).leader_epoch, before);
+        numbers.push(number);
+    };
+    erase_twice(&mut cluster, 10);
+    // More deleted records, another leader and a store each need a new order.
+    erase_twice(&mut cluster, 11);
+    let leader = cluster.partition(0).leader;
+    cluster.fence(leader.get());
+    erase_twice(&mut cluster, 11);
+    cluster.rules.has_store = true;
+    alter(&mut cluster, change(None, &TIERED)).unwrap();
+    erase_twice(&mut cluster, 11);
+    assert!(numbers.is_sorted_by(|earlier, later| earlier < later), "{numbers:?}");
 }
 
 #[test]

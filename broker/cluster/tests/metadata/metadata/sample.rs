@@ -496,9 +496,11 @@ fn erasure_kinds() -> Vec<MetadataRecord> {
     };
     let partition_epoch = PartitionEpoch::new(36);
     let confirmed = |copy| ErasureConfirmed { partition, copy, partition_epoch }.into();
+    let deleted = Some(range(0, 40, 3, true));
+    let ended = EndedErasures { last: 34, last_with_records: 33, deleted, with_store: true };
     vec![
         ordered(34).into(),
-        ErasureEnded { partition, ended: EndedErasures { last: 34, last_with_records: 33 } }.into(),
+        ErasureEnded { partition, ended }.into(),
         ordered(35).into(),
         confirmed(ErasedCopy::Replica { broker: BROKER }),
         confirmed(ErasedCopy::Store),
