@@ -417,6 +417,7 @@ impl Admin {
             let make = |topic: &CachedTopic, _| CompactTopicsRequest {
                 topics: vec![CompactTopic { topic: topic.id, partitions: vec![partition] }],
                 run,
+                end: None,
             };
             self.router
                 .ask_leader(&operation, &topic, partition, make, |answer| {

@@ -58,7 +58,7 @@ mod sync;
 
 pub use compaction::{
     CompactionError, CompactionPlan, CompactionRequest, CompactionStats, FindRecords, RepairError,
-    TombstonesKeptFrom, Unerased, WithLog, compact, erase, repair,
+    TombstonesKeptFrom, Unerased, WithLog, compact, compact_below, erase, repair,
 };
 pub use error::{LogError, ReadError};
 pub use future::{CopyError, FutureLog};

@@ -17,6 +17,8 @@ use thalweg_protocol::{LeaderEpoch, PartitionIndex, TimestampMs, TopicPartition}
 use thalweg_storage::fs::OsFileSystem;
 use thalweg_test::internal::one_broker::{Fixture, create, read, values, within};
 
+use crate::support::trash::put_into_trash;
+
 const TOPIC: &str = "people";
 
 /// The number of records, in batches of ten.
@@ -117,6 +119,9 @@ async fn order_without_ranges_removes_deleted_records() {
     erase(&admin, id, &[]).await;
     assert_eq!(stored(&fixture), (35..COUNT).collect::<Vec<_>>());
     assert_eq!(admin.erasures(&[id]).await.unwrap()[0].ended_with_records, 0);
+    let ended = admin.erasures(&[id]).await.unwrap();
+    assert_eq!(admin.erase_records(TOPIC, id, 0, &[]).await.unwrap(), ended[0].ended);
+    assert_eq!(admin.erasures(&[id]).await.unwrap(), ended, "the repetition is a new order");
 }
 
 #[tokio::test]
@@ -164,6 +169,20 @@ async fn kept_files_are_leftovers_until_they_are_removed() {
     assert_eq!(removed.iter().filter(|(_, stray)| stray.removed).count(), 2);
     assert_eq!(admin.erasure_status(&[id]).await.unwrap().leftovers, []);
     assert_eq!(stored(&fixture), (0..COUNT).collect::<Vec<_>>());
+}
+
+#[tokio::test]
+async fn purged_topic_is_a_leftover_until_its_bytes_are_gone() {
+    let (fixture, admin, id) = filled().await;
+    admin.purge_topic(put_into_trash(&fixture.client(), TOPIC).await).await.unwrap();
+    let leftovers = async || admin.erasure_status(&[]).await.unwrap().leftovers;
+    until_async("nothing is left", async || leftovers().await.is_empty()).await;
+    assert!(stored(&fixture).is_empty());
+
+    // A deletion of the files has failed.
+    std::fs::create_dir(fixture.data().join(format!("{id}-0"))).unwrap();
+    let found: Vec<_> = leftovers().await.into_iter().map(|it| (it.kind, it.former_name)).collect();
+    assert_eq!(found, [(LeftoverKind::FormerReplica, Some(TOPIC.to_owned()))]);
 }
 
 /// Adds an order of the year 1970 to the metadata of a stopped broker.

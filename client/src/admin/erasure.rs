@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use thalweg_protocol::native::{
     DescribeErasuresRequest, DescribeErasuresResponse, DescribedCopy, DescribedErasure,
-    DescribedLeftover, EraseRecordsRequest, RangeToErase,
+    DescribedLeftover, EraseRecordsRequest, RangeToErase, SweepTopicRequest,
 };
 use thalweg_protocol::{
     BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId,
@@ -85,13 +85,15 @@ pub struct AwaitedCopy {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Leftover {
-    /// The broker that has it.
+    /// The broker that has it, or has found it in the store.
     pub broker: BrokerId,
     /// The kind of leftover.
     pub kind: LeftoverKind,
     /// `None` if it may have records of any partition.
     pub partition: Option<(TopicId, PartitionIndex)>,
-    /// Its path on the broker.
+    /// The last name of the topic, if it is deleted for good and that name is still known.
+    pub former_name: Option<String>,
+    /// Its path on the broker or in the store; for an unreadable store, the cause.
     pub path: String,
 }
 
@@ -102,7 +104,8 @@ pub struct ErasureStatus {
     /// The partitions that have or had an order. An order counts as ended only once every broker
     /// that has answered knows of its end.
     pub partitions: Vec<PartitionErasure>,
-    /// The leftovers of the brokers that have answered.
+    /// The leftovers in the store and on the brokers that have answered. They include those of all
+    /// topics that are deleted for good.
     pub leftovers: Vec<Leftover>,
     /// The registered brokers that have not answered, so that their leftovers are unknown.
     pub silent_brokers: Vec<BrokerId>,
@@ -154,7 +157,7 @@ impl Admin {
     /// The partitions of these topics that have or had an order, as the controller knows them.
     /// Empty in a cluster whose release cannot erase.
     pub async fn erasures(&self, topics: &[TopicId]) -> Result<Vec<PartitionErasure>, AdminError> {
-        match self.ask_erasures(topics).await {
+        match self.ask_erasures(topics, false).await {
             Ok(response) => Ok(response.partitions.into_iter().map(partition_erasure).collect()),
             Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Ok(Vec::new()),
             Err(error) => Err(error),
@@ -164,8 +167,14 @@ impl Admin {
     fn ask_erasures(
         &self,
         topics: &[TopicId],
+        lists_store: bool,
     ) -> BoxFuture<'_, Result<DescribeErasuresResponse, AdminError>> {
-        let request = DescribeErasuresRequest { topics: topics.to_vec(), lists_leftovers: false };
+        let request = DescribeErasuresRequest {
+            topics: topics.to_vec(),
+            lists_leftovers: false,
+            lists_store,
+            metadata_index_min: 0,
+        };
         Box::pin(async move {
             let target = TargetBroker::Controller;
             self.router.ask_cluster("describe erasures", target, &request, |it, _| Ok(it)).await
@@ -173,7 +182,7 @@ impl Admin {
     }
 
     /// Like [`Self::erasures`], but asks every broker once why its copies wait, and which leftovers
-    /// it has.
+    /// it has. The controller also searches the store.
     pub async fn erasure_status(&self, topics: &[TopicId]) -> Result<ErasureStatus, AdminError> {
         self.ask_all_about_erasures(topics).await
     }
@@ -183,15 +192,19 @@ impl Admin {
         topics: &'a [TopicId],
     ) -> BoxFuture<'a, Result<ErasureStatus, AdminError>> {
         Box::pin(async move {
-            let first = self.ask_erasures(topics).await?;
+            let first = self.ask_erasures(topics, true).await?;
             let known = self.router.image();
             if first.brokers.iter().any(|broker| known.address(*broker).is_none()) {
                 // If the refresh fails, the broker counts as silent.
                 drop(self.router.refresh(known.version).await);
             }
             let known = self.router.image();
-            let request =
-                DescribeErasuresRequest { topics: topics.to_vec(), lists_leftovers: true };
+            let request = DescribeErasuresRequest {
+                topics: topics.to_vec(),
+                lists_leftovers: true,
+                lists_store: false,
+                metadata_index_min: first.metadata_index,
+            };
             let addresses = first.brokers.iter().filter_map(|broker| known.address(*broker));
             let pool = self.router.pool();
             let calls: Vec<_> =
@@ -199,6 +212,14 @@ impl Admin {
             let answers = join_all(calls).await.into_iter().flatten().collect();
             Ok(ErasureStatus::of(first, answers))
         })
+    }
+
+    /// Has the objects of a topic deleted soon, if it is deleted for good or no longer tiered. It
+    /// needs the right to delete the topic. A new controller does not know of the request.
+    pub async fn sweep_topic(&self, topic: TopicId) -> Result<(), AdminError> {
+        let request = SweepTopicRequest { topic };
+        let target = TargetBroker::Controller;
+        self.router.ask_cluster("sweep a topic", target, &request, |_, _| Ok(())).await
     }
 }
 
@@ -232,11 +253,18 @@ fn partition_erasure(described: DescribedErasure) -> PartitionErasure {
     PartitionErasure { topic, partition, ended, ended_with_records, order }
 }
 
+fn leftover(broker: BrokerId, described: DescribedLeftover) -> Leftover {
+    let DescribedLeftover { kind, topic, partition, former_name, path } = described;
+    let partition = (topic != TopicId::NONE).then_some((topic, partition));
+    Leftover { broker, kind: LeftoverKind::of(kind), partition, former_name, path }
+}
+
 impl ErasureStatus {
     /// Adds the `answers` of single brokers to the controller's response.
     fn of(first: DescribeErasuresResponse, answers: Vec<DescribeErasuresResponse>) -> Self {
         let mut status = Self {
             partitions: first.partitions.into_iter().map(partition_erasure).collect(),
+            leftovers: first.leftovers.into_iter().map(|it| leftover(first.broker, it)).collect(),
             ..Self::default()
         };
         let mut silent: BTreeSet<_> = first.brokers.into_iter().collect();
@@ -250,11 +278,7 @@ impl ErasureStatus {
             for erasure in &mut status.partitions {
                 erasure.add(seen.remove(&(erasure.topic, erasure.partition)));
             }
-            let leftover = |DescribedLeftover { kind, topic, partition, path }| {
-                let partition = (topic != TopicId::NONE).then_some((topic, partition));
-                Leftover { broker, kind: LeftoverKind::of(kind), partition, path }
-            };
-            status.leftovers.extend(leftovers.into_iter().map(leftover));
+            status.leftovers.extend(leftovers.into_iter().map(|it| leftover(broker, it)));
         }
         status.silent_brokers = silent.into_iter().collect();
         status

@@ -82,6 +82,12 @@ pub enum LeftoverKind {
     FormerReplica,
     /// The journal's frames of a replica that has left this broker, until they are overwritten.
     Journal,
+    /// The objects of a topic that is deleted for good or no longer tiered, until the sweep.
+    Objects,
+    /// A store that cannot be listed.
+    UnreadableStore,
+    /// The replicas of a log that is no longer compacted, which may have different records.
+    FormerCompaction,
 }
 
 impl LeftoverKind {
@@ -92,12 +98,15 @@ impl LeftoverKind {
             native::LeftoverKind::OfflineDirectory => Self::OfflineDirectory,
             native::LeftoverKind::FormerReplica => Self::FormerReplica,
             native::LeftoverKind::Journal => Self::Journal,
+            native::LeftoverKind::Objects => Self::Objects,
+            native::LeftoverKind::UnreadableStore => Self::UnreadableStore,
+            native::LeftoverKind::FormerCompaction => Self::FormerCompaction,
             _ => Self::StrayFolder,
         }
     }
 
-    /// Whether the broker soon removes it without an operator.
+    /// Whether the brokers remove it without an operator.
     pub const fn ends_by_itself(self) -> bool {
-        matches!(self, Self::FormerReplica | Self::Journal)
+        matches!(self, Self::FormerReplica | Self::Journal | Self::Objects)
     }
 }

@@ -3,7 +3,7 @@
 
 use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{CompactTopic, CompactTopicsRequest};
-use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicId};
+use thalweg_protocol::{BrokerId, ErrorCode, Offset, PartitionIndex, TopicId};
 
 use super::{Admin, CompactionStatus};
 use crate::error::AdminError;
@@ -18,7 +18,19 @@ impl Admin {
         partition: impl Into<Partition>,
         broker: BrokerId,
     ) -> Result<CompactionStatus, AdminError> {
-        self.ask_replica_compaction(topic, partition.into().0, broker, true).await
+        self.ask_replica_compaction(topic, partition.into().0, broker, true, None).await
+    }
+
+    /// Like [`Admin::compact_replica`], but no record from `end` on replaces another. Brokers of
+    /// 0.6.0 ignore `end`.
+    pub async fn compact_replica_below(
+        &self,
+        topic: TopicId,
+        partition: impl Into<Partition>,
+        broker: BrokerId,
+        end: Offset,
+    ) -> Result<CompactionStatus, AdminError> {
+        self.ask_replica_compaction(topic, partition.into().0, broker, true, Some(end)).await
     }
 
     /// Like [`Admin::compaction_status`], for the replica on `broker`.
@@ -28,7 +40,7 @@ impl Admin {
         partition: impl Into<Partition>,
         broker: BrokerId,
     ) -> Result<CompactionStatus, AdminError> {
-        self.ask_replica_compaction(topic, partition.into().0, broker, false).await
+        self.ask_replica_compaction(topic, partition.into().0, broker, false, None).await
     }
 
     fn ask_replica_compaction(
@@ -37,6 +49,7 @@ impl Admin {
         partition: PartitionIndex,
         broker: BrokerId,
         run: bool,
+        end: Option<Offset>,
     ) -> BoxFuture<'_, Result<CompactionStatus, AdminError>> {
         Box::pin(async move {
             let what = if run { "compact" } else { "get the compaction state of" };
@@ -57,7 +70,7 @@ impl Admin {
                 });
             };
             let topics = vec![CompactTopic { topic, partitions: vec![partition] }];
-            let request = CompactTopicsRequest { topics, run };
+            let request = CompactTopicsRequest { topics, run, end };
             self.router
                 .ask_cluster(&operation, TargetBroker::Among(&[address]), &request, |answer, _| {
                     let mut compacted = only(only(answer.topics)?.partitions)?;

@@ -85,7 +85,7 @@ apis! {
     /// Settings, offsets and sizes of topics.
     DescribeTopics(DescribeTopicsRequest) = 13, "describe_topics", 2..=3;
     /// Requests compaction runs, and reports the state of compacted logs.
-    CompactTopics(CompactTopicsRequest) = 14, "compact_topics", 0..=0;
+    CompactTopics(CompactTopicsRequest) = 14, "compact_topics", 0..=1;
     /// Checks that the cluster is healthy, or that a broker may be stopped.
     CheckCluster(CheckClusterRequest) = 15, "check_cluster", 0..=0;
     /// Raises the version of the metadata.
@@ -238,6 +238,8 @@ apis! {
     EraseRecords(EraseRecordsRequest) = 125, "erase_records", 0..=0;
     /// The orders of erasure, and the copies that may still have their records.
     DescribeErasures(DescribeErasuresRequest) = 126, "describe_erasures", 0..=0;
+    /// Deletes the objects of a purged or no longer tiered topic without the usual delay.
+    SweepTopic(SweepTopicRequest) = 127, "sweep_topic", 0..=0;
 }
 
 message! {

@@ -14,6 +14,8 @@ message! {
         pub topics: Vec<CompactTopic>,
         /// Request a run; otherwise only report.
         pub run: bool,
+        /// No record from this offset on replaces another; without it, the run takes all records.
+        pub end: Option<Offset> where version >= 1,
     }
 
     /// Partitions of one topic.

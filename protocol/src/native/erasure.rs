@@ -15,7 +15,8 @@ message! {
     ///
     /// Each order also names all offsets below the log start, and ends only when no old file or
     /// journal has removed records. So a request without ranges is useful, too. A partition has one
-    /// order at most: a further request adds its ranges, and raises the order's number.
+    /// order at most: a further request adds its ranges, and raises the order's number. Without
+    /// ranges, it changes nothing if the last order has had the same log start and leader epoch.
     ///
     /// A range that ends above the high watermark is `OffsetOutOfRange`, and a protected topic is
     /// `TopicProtected`. `InvalidRequest` refuses more than 10,000 ranges, internal topics, ranges
@@ -52,23 +53,32 @@ message! {
     }
 
     /// Asks a broker for the erasures in its metadata, and for the state of its own copies. It
-    /// needs the right to describe each topic.
+    /// needs the right to describe each topic; a search without topics needs that on the cluster.
+    ///
+    /// Each search also lists the leftovers of all topics that are deleted for good, except those
+    /// whose last name the caller may not describe.
     pub struct DescribeErasuresRequest {
         /// The topics.
         pub topics: Vec<TopicId>,
         /// Whether the broker also searches its disks for leftovers.
         pub lists_leftovers: bool,
+        /// Whether it searches the store for them.
+        pub lists_store: bool,
+        /// The broker waits until its metadata has this index, or fails with `TimedOut`.
+        pub metadata_index_min: u64,
     }
 
     /// The view of the responding broker.
     pub struct DescribeErasuresResponse {
         /// The responding broker.
         pub broker: BrokerId,
+        /// The index of the last change in its metadata.
+        pub metadata_index: u64,
         /// All registered brokers, including those that are down.
         pub brokers: Vec<BrokerId>,
         /// The partitions that have or had an order.
         pub partitions: Vec<DescribedErasure>,
-        /// The places on this broker that may have records of the topics, and that no order covers.
+        /// The places that may have records of the topics, and that no order covers.
         pub leftovers: Vec<DescribedLeftover>,
     }
 
@@ -115,9 +125,24 @@ message! {
         pub topic: TopicId,
         /// The partition, or -1 without a topic.
         pub partition: PartitionIndex,
-        /// Its path on the broker.
+        /// The last name of the topic, if it is deleted for good and that name is still known.
+        pub former_name: Option<String>,
+        /// Its path on the broker or in the store; for `UnreadableStore`, the cause.
         pub path: String,
     }
+
+    /// Has the objects of a topic deleted without `tiering.sweep_delay_ms`, if the topic is deleted
+    /// for good or no longer tiered. Any other topic stays as it is.
+    ///
+    /// Send it to the controller, which forgets it at a restart. It needs the right to delete the
+    /// topic by its last name, or that on the cluster if the name is no longer known.
+    pub struct SweepTopicRequest {
+        /// The topic.
+        pub topic: TopicId,
+    }
+
+    /// The controller sweeps once it has stored a catalog without those objects.
+    pub struct SweepTopicResponse {}
 }
 
 enumeration! {
@@ -179,6 +204,12 @@ enumeration! {
         4 => FormerReplica,
         /// The journal's frames of a replica that has left this broker, until they are overwritten.
         5 => Journal,
+        /// The objects of a topic that is deleted for good or no longer tiered, until the sweep.
+        6 => Objects,
+        /// A store that cannot be listed.
+        7 => UnreadableStore,
+        /// The replicas of a log that is no longer compacted, which may have different records.
+        8 => FormerCompaction,
     }
 }
 
@@ -207,20 +238,6 @@ impl ErasureWait {
     }
 }
 
-impl LeftoverKind {
-    /// The kind's name.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::StrayFolder => "stray-folder",
-            Self::TruncatedTail => "truncated-tail",
-            Self::DamagedJournal => "damaged-journal",
-            Self::OfflineDirectory => "offline-directory",
-            Self::FormerReplica => "former-replica",
-            Self::Journal => "journal",
-        }
-    }
-}
-
 impl Request for EraseRecordsRequest {
     const API: Api = Api::EraseRecords;
     type Response = EraseRecordsResponse;
@@ -229,4 +246,9 @@ impl Request for EraseRecordsRequest {
 impl Request for DescribeErasuresRequest {
     const API: Api = Api::DescribeErasures;
     type Response = DescribeErasuresResponse;
+}
+
+impl Request for SweepTopicRequest {
+    const API: Api = Api::SweepTopic;
+    type Response = SweepTopicResponse;
 }

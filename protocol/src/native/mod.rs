@@ -187,7 +187,8 @@ pub use end_transaction::{EndTransactionRequest, EndTransactionResponse, Transac
 pub use erasure::{
     DescribeErasuresRequest, DescribeErasuresResponse, DescribedCopy, DescribedErasure,
     DescribedLeftover, DescribedOrder, ERASED_RANGES_MAX, EraseRecordsRequest,
-    EraseRecordsResponse, ErasureWait, LeftoverKind, RangeToErase,
+    EraseRecordsResponse, ErasureWait, LeftoverKind, RangeToErase, SweepTopicRequest,
+    SweepTopicResponse,
 };
 pub use explain_access::{ExplainAccessRequest, ExplainAccessResponse};
 pub use export_access::{ExportAccessRequest, ExportAccessResponse};

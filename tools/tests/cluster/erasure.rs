@@ -14,7 +14,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use tempfile::TempDir;
 use thalweg_client::admin::{LeaderChoice, PartitionMove};
-use thalweg_client::{Admin, NewTopic};
+use thalweg_client::{Admin, NewTopic, Record};
 use thalweg_harness::{Broker, Ran, number, run, say, thalweg, until_async, until_blocking};
 use thalweg_shutdown::MountedImage;
 use thalweg_verdicts::table::erase;
@@ -382,5 +382,56 @@ fn compacted_topic_is_erased_on_every_replica() {
     assert!((0..BROKERS).all(|place| traces(&cluster, place).is_empty()));
     let left = cluster.run(&["consume", "profiles", "--format", "%p %k %v", "-p", "1"]).good();
     assert_eq!(left.stdout, "1 ben1 stays\n1 anna \n");
+    cluster.stop();
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn followers_catch_up_within_the_minimum_lag() {
+    let runtime = Runtime::new().unwrap();
+    let _entered = runtime.enter();
+    let mut cluster = Cluster::start(&[]);
+    let create = "topic create profiles -p 1 --replication-factor 3 -c cleanup.policy=compact \
+                  -c min.compaction.lag.ms=1h -c delete.retention.ms=0";
+    cluster.run(&create.split(' ').collect::<Vec<_>>()).good();
+    let client = cluster.client();
+    let admin = client.admin();
+    let write = async |key: &str, value: Option<&str>| {
+        let producer = client.producer().build().await.unwrap();
+        let record = Record::to("profiles").key(key);
+        let record = if let Some(value) = value { record.value(value) } else { record };
+        producer.send(record).await.unwrap().await.unwrap();
+    };
+    let [erased, young] = [1, 2].map(mark);
+    runtime.block_on(async {
+        write("anna", Some(&erased)).await;
+        write("anna", None).await;
+        write("carl", Some("stays")).await;
+    });
+    until_blocking("only the leader has lost the key", || {
+        runtime.block_on(admin.compact("profiles", 0)).unwrap();
+        cluster.run(&["consume", "profiles", "--format", "%k"]).good().stdout == "carl\n"
+    });
+    let is_at_rest = async || !admin.compaction_status("profiles", 0).await.unwrap().waits;
+    runtime.block_on(async {
+        until_async("the last run has ended", is_at_rest).await;
+        write("ben", Some(&young)).await;
+        write("ben", Some("replaced")).await;
+    });
+    let holders = |text: &str| {
+        (0..BROKERS).filter(|place| !traces_below(cluster.data(*place), text).is_empty()).count()
+    };
+    until_blocking("all replicas have the young value", || holders(&young) == BROKERS);
+    assert!(holders(&erased) >= 2, "no follower has the older value");
+
+    cluster.run(&["erase", "profiles", "--key", "anna"]).good();
+    assert_eq!((holders(&erased), holders(&young)), (0, BROKERS));
+
+    let uncompacted = ["topic", "alter", "profiles", "--yes", "--config", "cleanup.policy=delete"];
+    cluster.run(&uncompacted).good();
+    until_blocking("the followers are unknown again", || {
+        let ran = cluster.run(&["erase", "profiles", "--key", "anna"]);
+        ran.stdout.contains(&erase::ONCE_COMPACTED.label()).then_some(()).ok_or(ran)
+    });
     cluster.stop();
 }

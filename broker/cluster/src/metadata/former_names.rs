@@ -20,7 +20,7 @@ fields! {
     /// One entry of the former names, as a snapshot stores it.
     pub struct LostName {
         pub name: TopicName,
-        /// The last topic that has lost the name.
+        /// The last topic that has lost the name; none if that has lost another name since.
         pub topic: TopicId,
         /// The highest leader epoch of all topics that have lost the name.
         pub highest_epoch: LeaderEpoch,
@@ -50,13 +50,21 @@ impl FormerNames {
         }
     }
 
+    /// Keeps the names that this topic has lost so far, but no longer as its names.
+    pub(super) fn forget_topic(&mut self, topic: TopicId) {
+        for (_, id) in Arc::make_mut(&mut self.order).iter_mut().filter(|(_, id)| *id == topic) {
+            *id = TopicId::NONE;
+        }
+    }
+
     pub(super) fn highest_epoch(&self, name: &TopicName) -> Option<LeaderEpoch> {
         self.highest_epochs.get(name).copied()
     }
 
     /// The last name that this topic has lost. Visits all names.
     pub(super) fn lost_by(&self, topic: TopicId) -> Option<&TopicName> {
-        self.order.iter().rev().find(|(_, id)| *id == topic).map(|(name, _)| name)
+        let mut names = self.order.iter().rev().filter(|(_, id)| *id != TopicId::NONE);
+        names.find(|(_, id)| *id == topic).map(|(name, _)| name)
     }
 
     /// All names, the oldest first.

@@ -12,8 +12,8 @@ use super::image::{Broker, Configs, Image, Partition, RemovedBroker, Topic};
 use super::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     ClusterCreated, ClusterRecovered, DirectoryAssigned, DirectoryRegistered, DrainChanged,
-    ErasureConfirmed, ErasureOrdered, HeadsChanged, METADATA_VERSION, MetadataRecord,
-    PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved,
+    ERASURE_SINCE, ErasureConfirmed, ErasureOrdered, HeadsChanged, METADATA_VERSION,
+    MetadataRecord, PartitionChanged, PartitionsAdded, ProducerIdsGranted, ProducerIdsReserved,
     SEVERAL_BROKERS_SINCE, SHARING_SINCE, SpaceStopsChanged, TopicConfigChanged, TopicCreated,
     TopicRenamed,
 };
@@ -407,6 +407,10 @@ impl Image {
 
     /// Remembers the name that a topic loses. A snapshot of an earlier version cannot keep it.
     fn remember_name(&mut self, topic: &Topic) {
+        if self.metadata_version >= ERASURE_SINCE {
+            // Otherwise an earlier name would count as its last, once a namesake has lost this one.
+            self.former_names.forget_topic(topic.id);
+        }
         if self.metadata_version >= SHARING_SINCE {
             self.former_names.remember(&LostName {
                 name: topic.public_name().clone(),

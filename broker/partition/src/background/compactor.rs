@@ -34,7 +34,7 @@ use crate::queue_holds::QueueHolds;
 /// The pause before a log whose run failed is tried again.
 const RETRY_AFTER: Duration = Duration::from_mins(5);
 
-/// That pause for a stopped topic, which may take no records until a run has freed space.
+/// That pause if a stopped topic lacked space: it may take no records until a run has freed some.
 const RETRY_STOPPED_AFTER: Duration = Duration::from_secs(5);
 
 /// How long a requested run waits until the segment that it has closed is synced and committed.
@@ -201,7 +201,7 @@ impl Worker {
             let Some(memory) = self.wait_for_memory(partition, runs) else {
                 return Some(Arc::clone(partition));
             };
-            self.compact_within(partition, false, memory.bytes());
+            self.compact_within(partition, false, None, memory.bytes());
             None
         };
         let left =
@@ -276,12 +276,12 @@ impl Worker {
     /// Runs the requested compactions. They stay requested while the settings are not current.
     fn serve_asked(&self) {
         while self.table.has_current_settings()
-            && let Some(topic_partition) = self.shared.next_asked()
+            && let Some((topic_partition, end)) = self.shared.next_asked()
         {
             match self.table.get(topic_partition) {
                 Ok(partition) => {
                     self.make_stable(&partition);
-                    self.compact(&partition, true);
+                    self.compact_within(&partition, true, end, self.options.memory_bytes_max);
                 }
                 Err(error) => self.note(topic_partition, |log| {
                     log.is_asked = false;
@@ -384,11 +384,18 @@ impl Worker {
     }
 
     fn compact(&self, partition: &Arc<Partition>, is_asked: bool) {
-        self.compact_within(partition, is_asked, self.options.memory_bytes_max);
+        self.compact_within(partition, is_asked, None, self.options.memory_bytes_max);
     }
 
-    /// Runs one throttled compaction, and records its result. `is_asked` marks a requested run.
-    fn compact_within(&self, partition: &Arc<Partition>, is_asked: bool, memory_bytes_max: usize) {
+    /// Runs one throttled compaction, and records its result. `is_asked` marks a requested run,
+    /// which may have an `end`.
+    fn compact_within(
+        &self,
+        partition: &Arc<Partition>,
+        is_asked: bool,
+        end: Option<Offset>,
+        memory_bytes_max: usize,
+    ) {
         let topic_partition = partition.topic_partition();
         let begun = self.clock.now();
         let expiry_time = self.clock.expiry_time();
@@ -432,9 +439,9 @@ impl Worker {
             pause.is_none_or(|pause| self.shared.wait(pause, false))
         };
         self.note(topic_partition, |log| log.lacked_space = partition.dir().is_full());
-        let outcome = partition.compact_keeping(expiry_time.is_none(), &request, &mut pace);
+        let outcome = partition.compact_keeping(expiry_time.is_none(), &request, end, &mut pace);
         drop(progress);
-        self.record(partition, outcome, is_asked, self.clock.now().since(begun));
+        self.record(partition, outcome, is_asked, end, self.clock.now().since(begun));
     }
 
     /// The first offset that a queue holds; `None` if that is not known. Only a lookup that begins
@@ -460,6 +467,7 @@ impl Worker {
         partition: &Partition,
         outcome: Result<CompactionStats, CompactionError>,
         is_asked: bool,
+        end: Option<Offset>,
         took: Duration,
     ) {
         let topic_partition = partition.topic_partition();
@@ -484,7 +492,7 @@ impl Worker {
                 let mut state = self.shared.state.locked();
                 if state.logs.entry(topic_partition).or_default().begins_again() {
                     tracing::debug!(%partition, "compaction begins again: the log was truncated meanwhile");
-                    state.asked.insert(topic_partition);
+                    state.ask(topic_partition, end);
                     drop(state);
                     self.shared.wait(POLL_INTERVAL, false);
                 } else {
@@ -494,7 +502,7 @@ impl Worker {
                 }
             }
             Err(CompactionError::SettingsUnconfirmed) if is_asked => {
-                self.shared.state.locked().asked.insert(topic_partition);
+                self.shared.state.locked().ask(topic_partition, end);
             }
             Err(error) if error.is_passing() => {
                 self.note(topic_partition, |log| log.is_asked = false);
@@ -502,8 +510,7 @@ impl Worker {
             Err(error) => {
                 self.metrics.failed();
                 let is_new = partition.is_new_fault("compaction", &error);
-                let is_stopped = partition.slack_bytes() == 0;
-                let retry_after = if is_stopped { RETRY_STOPPED_AFTER } else { RETRY_AFTER };
+                let retry_after = pause_after(&error, partition.is_stopped());
                 thalweg_runtime::warn_or_debug!(is_new, %partition, %error, ?retry_after, "compaction failed");
                 let retry_at = self.clock.now().plus(retry_after);
                 self.note(topic_partition, |log| {
@@ -521,11 +528,33 @@ impl Worker {
     }
 }
 
+fn pause_after(error: &CompactionError, is_stopped: bool) -> Duration {
+    if is_stopped && error.lacks_space() { RETRY_STOPPED_AFTER } else { RETRY_AFTER }
+}
+
 fn log_result(partition: &Partition, stats: &CompactionStats, took: Duration) {
     if stats.groups > 0 {
         let CompactionStats { passes, before_bytes, after_bytes, removed_records, .. } = *stats;
         tracing::info!(
             %partition, passes, before_bytes, after_bytes, removed_records, ?took, "log compacted"
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_storage::LogError;
+
+    use super::*;
+
+    #[test]
+    fn only_a_stopped_topic_without_space_is_retried_soon() {
+        let full =
+            CompactionError::Log(LogError::StorageFull { action: "write", path: "log".into() });
+        let damaged =
+            CompactionError::Corrupt { path: "log".into(), position: 0, reason: String::new() };
+        assert_eq!(pause_after(&full, true), RETRY_STOPPED_AFTER);
+        assert_eq!(pause_after(&full, false), RETRY_AFTER);
+        assert_eq!(pause_after(&damaged, true), RETRY_AFTER);
     }
 }

@@ -4,7 +4,7 @@
 //!
 //! | work | load | backlog |
 //! |---|---|---|
-//! | compaction | appends to compacted logs | their bytes that were never compacted |
+//! | compaction | appends to compacted logs | their uncompacted bytes; segments to erase from |
 //! | key index | all appends; twice if compaction rewrites them | the bytes that wait for a step |
 //! | scrub | the stored bytes in each interval | its shortfall against that load |
 //!
@@ -144,7 +144,8 @@ impl Regulation {
         let sizes = self.measure_logs(now);
 
         let uncompacted = sizes.uncompacted.saturating_sub(sizes.compaction_done);
-        self.compaction.observe(to_compacted, uncompacted, now, &self.readiness);
+        let backlog = uncompacted + self.compaction.throttle.unerased_bytes();
+        self.compaction.observe(to_compacted, backlog, now, &self.readiness);
         self.key_index.observe(to_all + to_compacted, sizes.unindexed, now, &self.readiness);
         self.observe_scrub(scale_by_time(sizes.stored, elapsed, self.scrub_interval), now);
     }

@@ -26,6 +26,8 @@ pub struct Throttle {
     done_bytes: AtomicU64,
     /// The old bytes that the work has processed again since the regulator last asked.
     rewritten_bytes: AtomicU64,
+    /// The size of the segments that wait for an erasure, which shares the rate of compaction.
+    unerased_bytes: AtomicU64,
 }
 
 impl Throttle {
@@ -37,6 +39,7 @@ impl Throttle {
             was_idle: AtomicBool::new(false),
             done_bytes: AtomicU64::new(0),
             rewritten_bytes: AtomicU64::new(0),
+            unerased_bytes: AtomicU64::new(0),
         }
     }
 
@@ -88,6 +91,14 @@ impl Throttle {
     /// Takes back bytes that [`Self::add_done`] has added.
     pub(super) fn remove_done(&self, bytes: u64) {
         self.done_bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
+    pub(super) fn unerased_bytes(&self) -> u64 {
+        self.unerased_bytes.load(Ordering::Relaxed)
+    }
+
+    pub fn set_unerased_bytes(&self, bytes: u64) {
+        self.unerased_bytes.store(bytes, Ordering::Relaxed);
     }
 
     pub(crate) fn add_rewritten(&self, bytes: u64) {

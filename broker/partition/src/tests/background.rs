@@ -9,7 +9,8 @@ use thalweg_harness::until_blocking;
 use thalweg_metrics::Metrics;
 use thalweg_problems::{ProblemKind, Readiness};
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, Compression};
-use thalweg_protocol::{LeaderEpoch, ProducerEpoch, ProducerId, Sequence, TimestampMs};
+use thalweg_protocol::erasure::{ErasedOffsets, ErasedRange};
+use thalweg_protocol::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 use thalweg_runtime::{Clock, ManualClock, Monotonic, Tasks};
 use thalweg_storage::{CheckedBatch, CompactionOptions, KeyIndexOptions, KeyIndexStep};
 use thalweg_units::{ByteSize, Millis};
@@ -239,6 +240,57 @@ fn backlogs_show_the_bytes_that_wait() {
     let metrics = Arc::clone(&broker.metrics.compaction);
     Compactor::stepped(options, Arc::clone(&broker.table), clock, metrics).run();
     assert_eq!(backlogs(), [0, 0]);
+}
+
+#[test]
+fn segments_to_erase_from_are_a_backlog_of_compaction() {
+    let broker = Broker::new();
+    let log = broker.add_log(1, false);
+    let sizes = [100, 200, 400].map(|value_bytes| {
+        let bytes = broker.append(&log, 0..10, value_bytes);
+        broker.close_segment(&log);
+        bytes
+    });
+    let named = |offset| ErasedRange {
+        start: Offset::new(offset),
+        end: Offset::new(offset + 1),
+        leader_epoch: LeaderEpoch::FIRST,
+        includes_earlier_epochs: false,
+    };
+    let erased: ErasedOffsets = [5, 25].map(named).into_iter().collect();
+    let mut regulation = broker.regulation(&StorageConfig::default());
+    for (from, expected) in [(0, sizes[0] + sizes[2]), (10, sizes[2]), (30, 0)] {
+        let bytes = log.reader().bytes_to_erase(&erased, Offset::new(from));
+        regulation.throttles().compaction.set_unerased_bytes(bytes);
+        broker.step_after(&mut regulation, 1);
+        assert_eq!(broker.of_work("backlog_bytes", "compaction"), expected);
+    }
+}
+
+#[test]
+fn requested_run_may_end_inside_a_segment() {
+    let broker = Broker::new();
+    let log = broker.add_log(1, true);
+    // The minimum lag prevents any other run.
+    let mut settings = PartitionSettings::clone(&log.settings());
+    settings.log.compaction =
+        Some(CompactionOptions { lag_ms_min: 3_600_000, ..CompactionOptions::default() });
+    log.alter(settings).unwrap();
+    for _ in 0..5 {
+        broker.append(&log, 0..1, 20);
+    }
+    broker.close_segment(&log);
+    let clock = Arc::<ManualClock>::clone(&broker.node.clock);
+    let compactor = broker.start_compactor(1, 1 << 16, clock);
+    let removed = || broker.metric("thalweg_compaction_removed_records_total");
+    for (end, removed_records) in [(2, 1), (5, 4)] {
+        compactor.handle().ask(log.topic_partition(), Some(Offset::new(end)));
+        until_blocking("the run ends", || {
+            !compactor.handle().standing(log.topic_partition()).is_asked
+        });
+        assert_eq!((log.reader().cleaned_end().get(), removed()), (end, removed_records));
+    }
+    compactor.stop();
 }
 
 #[test]

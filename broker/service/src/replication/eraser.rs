@@ -95,8 +95,9 @@ impl Eraser {
         let outage = Outage::default();
         let mut pause = Duration::ZERO;
         while wait(pause) {
-            let ErasureRound { confirmations, has_rewritten } =
-                self.round(&metadata.image(), &mut pace);
+            let image = metadata.image();
+            throttle.set_unerased_bytes(self.unerased_bytes(&image));
+            let ErasureRound { confirmations, has_rewritten } = self.round(&image, &mut pace);
             pause = if has_rewritten { Duration::ZERO } else { INTERVAL };
             if confirmations.is_empty() {
                 continue;
@@ -144,6 +145,25 @@ impl Eraser {
             }
         }
         round
+    }
+
+    /// The size of the segments that the checks have yet to search or to rewrite.
+    fn unerased_bytes(&self, image: &Image) -> u64 {
+        let copy = ErasedCopy::Replica { broker: self.table.me() };
+        let mut bytes = 0;
+        for (topic_partition, order) in image.erasures().orders() {
+            let from = match self.replicas.get(&topic_partition).map(|it| it.check.stage()) {
+                Some(CheckStage::Searching { from, .. }) => from,
+                Some(CheckStage::Thinned { .. }) => continue,
+                None => Offset::ZERO,
+            };
+            if let Ok(partition) = self.table.get(topic_partition)
+                && image.awaited_copies(topic_partition).contains(&copy)
+            {
+                bytes += partition.reader().bytes_to_erase(&order.offsets, from);
+            }
+        }
+        bytes
     }
 
     /// Forgets the orders that have ended, and shows the others.

@@ -98,7 +98,7 @@ pub(super) async fn check_stored(
 
 /// The newest catalog in a store, and whether it is this cluster's. `image` returns the current
 /// metadata.
-pub(super) async fn find_ownership(
+pub(crate) async fn find_ownership(
     store: &dyn Store,
     image: &(dyn Fn() -> Arc<Image> + Sync),
 ) -> Result<(Option<CatalogName>, Ownership), StoreError> {

@@ -49,7 +49,7 @@ mod uploads;
 
 pub(crate) use block_checks::BlockCheck;
 pub use catalogs::{CatalogStep, CatalogWriter, newest_catalog, store_catalog};
-pub(crate) use catalogs::{names_in, read_catalog};
+pub(crate) use catalogs::{find_ownership, names_in, read_catalog};
 #[cfg(test)]
 pub(crate) use comparison::{DifferenceSearch, StoreComparison};
 pub use driver::{SchemaSource, TieringOptions, tasks};

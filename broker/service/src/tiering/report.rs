@@ -1,10 +1,10 @@
 //! The latest observations of the drivers, for requests that describe the store.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use thalweg_cluster::{CatalogName, Image, StoreProblem};
 use thalweg_partition::Partition;
-use thalweg_protocol::{LeaderEpoch, TimestampMs, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, TimestampMs, TopicId, TopicPartition};
 
 use super::block_checks::SavedChecks;
 use super::losses::LossSearches;
@@ -57,6 +57,8 @@ pub struct TieringReport {
     pub(crate) is_catalog_damaged: Option<bool>,
     /// The last sweep of this broker, with the time of its end.
     pub(crate) sweep: Option<(TimestampMs, Sweep)>,
+    /// The topics whose sweep was requested, until a catalog has given up their objects.
+    pub(crate) topics_to_sweep: BTreeSet<TopicId>,
     pub(crate) backlogs: BTreeMap<TopicPartition, UploadBacklog>,
     /// See [`Uploads::oldest_epochs`](super::Uploads::oldest_epochs).
     pub(crate) upload_epochs: BTreeMap<TopicPartition, LeaderEpoch>,

@@ -75,6 +75,8 @@ pub enum SweepScope {
     All,
     /// The partitions whose orders wait for the store. Such a sweep needs no delay.
     Orders,
+    /// A topic that is purged or no longer tiered, also without the delay.
+    Topic(TopicId),
 }
 
 impl SweepScope {
@@ -127,8 +129,8 @@ pub struct Sweeper {
     examined: BTreeMap<TopicPartition, Examined>,
     /// Whether the metadata version allowed rewrites when the current or last sweep began.
     may_rewrite: bool,
-    /// The catalogs from which sweeps for orders have worked. An older catalog lists objects that
-    /// they have deleted.
+    /// The catalogs from which sweeps without the delay have worked. An older catalog lists objects
+    /// that they have deleted.
     ahead: BTreeMap<TopicPartition, CatalogName>,
     /// The temporary files in the last listing of each partition that had any, with their
     /// sightings.
@@ -199,6 +201,7 @@ impl Sweeper {
             let swept = match scope {
                 SweepScope::All => run.sweep_store().await,
                 SweepScope::Orders => run.sweep_ordered().await,
+                SweepScope::Topic(id) => run.sweep_requested(id).await,
             };
             if let Err(problem) = swept {
                 run.result.problem = Some(problem);
@@ -271,11 +274,28 @@ impl Run<'_> {
         self.check_ownership().await?;
         let ordered: Vec<_> = SweepScope::ordered(&(self.image)()).collect();
         for topic_partition in ordered {
-            self.sweeper.examined.remove(&topic_partition);
-            self.sweeper.ahead.insert(topic_partition, self.catalog.label().name);
-            self.sweep_partition(topic_partition).await?;
+            self.sweep_ahead(topic_partition).await?;
         }
         self.flush().await
+    }
+
+    async fn sweep_requested(&mut self, id: TopicId) -> Result<(), String> {
+        self.check_ownership().await?;
+        let saved = self.catalog.image();
+        if let Some(topic) = saved.topic(id) {
+            for topic_partition in topic.partition_ids() {
+                self.sweep_ahead(topic_partition).await?;
+            }
+        } else if saved.was_deleted(id) {
+            self.sweep_deleted(id).await?;
+        }
+        self.flush().await
+    }
+
+    async fn sweep_ahead(&mut self, topic_partition: TopicPartition) -> Result<(), String> {
+        self.sweeper.examined.remove(&topic_partition);
+        self.sweeper.ahead.insert(topic_partition, self.catalog.label().name);
+        self.sweep_partition(topic_partition).await
     }
 
     /// A quiet cluster writes no further catalog, so it must not keep a damaged one.
@@ -328,6 +348,9 @@ impl Run<'_> {
         for index in store.list(&topic.to_string()).await.map_err(in_words)?.folders {
             let Ok(index) = index.parse() else { continue };
             let topic_partition = TopicPartition::new(topic, PartitionIndex::new(index));
+            if self.scope != SweepScope::All {
+                self.sweeper.ahead.insert(topic_partition, self.catalog.label().name);
+            }
             let listing = store.list(&partition_folder(topic_partition)).await.map_err(in_words)?;
             self.delete_objects(topic_partition, listing.object_sizes().into_keys().collect())
                 .await?;
@@ -410,7 +433,7 @@ impl Run<'_> {
         let earlier = self.sweeper.temporary.remove(&topic_partition).unwrap_or_default();
         let weight = match self.scope {
             SweepScope::All => SIGHTINGS_MIN / 2,
-            SweepScope::Orders => 1,
+            SweepScope::Orders | SweepScope::Topic(_) => 1,
         };
         let seen = files.into_iter().map(|file| {
             let sightings = earlier.get(&file).copied().unwrap_or(0) + weight;

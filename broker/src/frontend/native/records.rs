@@ -302,7 +302,7 @@ impl Translate for native::CompactTopicsRequest {
                 partitions.into_iter().map(|partition| TopicPartition::new(topic, partition)),
             );
         }
-        context.change(compact_topics::Request { items, run: self.run }, compacted)
+        context.change(compact_topics::Request { items, run: self.run, end: self.end }, compacted)
     }
 }
 

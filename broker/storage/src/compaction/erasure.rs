@@ -60,6 +60,16 @@ impl LogReader {
         Ok(None)
     }
 
+    /// The size of the segments that have named offsets from `from` on. Never touches the disk.
+    pub fn bytes_to_erase(&self, erased: &ErasedOffsets, from: Offset) -> u64 {
+        let log_end = self.log_end();
+        let segments = self.shared.segments.load_full();
+        let named = segments.as_slice().iter().enumerate().filter(|(place, segment)| {
+            erased.overlaps(&(from.max(segment.base_offset())..segments.end_of(*place, log_end)))
+        });
+        named.map(|(_, segment)| segment.visible()).sum()
+    }
+
     /// A file of the folder that has batches and is no segment: it was replaced or deleted, or is
     /// being written. Without one, the removal of all such files is on stable storage afterwards.
     pub fn find_old_file(&self) -> io::Result<Option<PathBuf>> {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use thalweg_protocol::batch::BatchError;
 
 use crate::error::{LogError, ReadError};
+use crate::fs::is_full;
 use crate::log_dir::DirRefusal;
 use crate::segment::Segment;
 
@@ -61,6 +62,16 @@ impl CompactionError {
                 let reason = format!("the outcome of transactions is unknown: {other}");
                 Self::Corrupt { path: folder.to_owned(), position: 0, reason }
             }
+        }
+    }
+
+    /// Whether the disk had too little space for the run.
+    pub fn lacks_space(&self) -> bool {
+        match self {
+            Self::Io { source, .. } => is_full(source),
+            Self::Refused(refusal) => matches!(refusal, DirRefusal::StorageFull { .. }),
+            Self::Log(error) => error.is_full(),
+            _ => false,
         }
     }
 

@@ -13,7 +13,7 @@ use super::transactions::{Aborts, BatchContent};
 use crate::read::{LogReader, visit};
 use crate::segment::{Lookup, Segment, Segments};
 
-/// Returns the keys of the valid records from `from` on, and the offset up to which they fit.
+/// Returns the keys of the valid records from `from` to `end`, and the offset up to which they fit.
 pub(super) fn map_keys(
     reader: &LogReader,
     segments: &Segments,
@@ -39,7 +39,7 @@ pub(super) fn map_keys(
         }
         let mut source = CompactionInput::open(segment)?;
         go_to(&mut source, segment, from, end)?;
-        if let Some(full) = put_keys(&mut source, aborts, from, &mut keys, pace)? {
+        if let Some(full) = put_keys(&mut source, aborts, (from, end), &mut keys, pace)? {
             return Ok((keys, full));
         }
     }
@@ -47,11 +47,11 @@ pub(super) fn map_keys(
 }
 
 /// Adds the keys of one segment to the map. Returns the offset of the first record that did not
-/// fit.
+/// fit, or `end` if the segment goes beyond it.
 fn put_keys(
     source: &mut CompactionInput<'_>,
     aborts: &Aborts,
-    from: Offset,
+    (from, end): (Offset, Offset),
     keys: &mut KeyMap,
     pace: &mut dyn FnMut(u64) -> bool,
 ) -> Result<Option<Offset>, CompactionError> {
@@ -66,8 +66,8 @@ fn put_keys(
             for record in &records {
                 let record = record.map_err(|it| source.corrupt(&it))?;
                 let Some(key) = record.key.filter(|_| record.offset >= from) else { continue };
-                if !keys.put(key, record.offset) {
-                    return Ok(Some(record.offset));
+                if record.offset >= end || !keys.put(key, record.offset) {
+                    return Ok(Some(record.offset.min(end)));
                 }
             }
         }

@@ -56,4 +56,4 @@ pub(crate) use leftovers::finish_interrupted_runs;
 pub use plan::CompactionPlan;
 pub use repair::{FindRecords, RepairError, erase, repair};
 pub use request::{CompactionRequest, CompactionStats, TombstonesKeptFrom, WithLog};
-pub use run::compact;
+pub use run::{compact, compact_below};

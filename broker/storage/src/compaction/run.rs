@@ -91,6 +91,19 @@ pub fn compact(
     request: &CompactionRequest,
     pace: &mut dyn FnMut(u64) -> bool,
 ) -> Result<CompactionStats, CompactionError> {
+    compact_below(reader, with_log, kept_from, request, None, pace)
+}
+
+/// Like [`compact`], but no record from `keys_end` on replaces another. The run ends there like a
+/// pass whose memory is full, so that offset may lie inside a segment.
+pub fn compact_below(
+    reader: &LogReader,
+    with_log: WithLog<'_>,
+    kept_from: TombstonesKeptFrom<'_>,
+    request: &CompactionRequest,
+    keys_end: Option<Offset>,
+    pace: &mut dyn FnMut(u64) -> bool,
+) -> Result<CompactionStats, CompactionError> {
     // Load this first, to notice every truncation from here on.
     let truncation_steps = reader.shared.ends.truncation_steps();
     let mut known = None;
@@ -109,11 +122,13 @@ pub fn compact(
         } else {
             return Ok(CompactionStats::default());
         };
+    let keys_end = keys_end.map_or(end, |keys_end| keys_end.max(from).min(end));
     let mut run = Run {
         reader,
         with_log,
         kept_from,
         request,
+        keys_end,
         options,
         producers,
         truncation_steps,
@@ -122,7 +137,7 @@ pub fn compact(
     };
     // Run at least one pass: already compacted segments may contain tombstones that have expired
     // since.
-    while from < end || run.totals.passes == 0 {
+    while from < keys_end || run.totals.passes == 0 {
         let segments = reader.shared.segments.load_full();
         let pass = run.pass(&segments, (from, end), &rules, pace);
         if let Err(error) = &pass {
@@ -139,6 +154,8 @@ struct Run<'a> {
     with_log: WithLog<'a>,
     kept_from: TombstonesKeptFrom<'a>,
     request: &'a CompactionRequest,
+    /// The end of the last pass.
+    keys_end: Offset,
     options: LogOptions,
     producers: HashSet<ProducerId>,
     /// The truncation counter of the log when the run began.
@@ -163,8 +180,9 @@ impl Run<'_> {
         let aborts =
             aborts.map_err(|error| CompactionError::unknown_aborts(self.reader.folder(), error))?;
         let aborts = Aborts::new(&aborts);
-        let (keys, map_end) = map_keys(self.reader, segments, &aborts, memory, (from, end), pace)?;
-        if from < end {
+        let offsets = (from, self.keys_end);
+        let (keys, map_end) = map_keys(self.reader, segments, &aborts, memory, offsets, pace)?;
+        if from < self.keys_end {
             shared.compaction.end_after_pass.store(map_end.get(), Ordering::Release);
         }
         self.totals.passes += 1;

@@ -242,6 +242,10 @@ impl Journal {
         self.ledger.locked().tick();
     }
 
+    pub(crate) fn partitions(&self) -> Vec<TopicPartition> {
+        self.ledger.locked().partitions()
+    }
+
     pub(crate) fn mark(&self, partition: TopicPartition) -> JournalMark {
         self.ledger.locked().mark(partition)
     }

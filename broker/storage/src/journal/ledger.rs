@@ -257,6 +257,11 @@ impl<L> Ledger<L> {
         self.remnants.first_frame().unwrap_or(self.unfreed_start).min(self.unfreed_start)
     }
 
+    /// The partitions that may have frames.
+    pub(super) fn partitions(&self) -> Vec<TopicPartition> {
+        self.members.keys().chain(self.former.keys()).copied().collect()
+    }
+
     pub(super) fn mark(&self, partition: TopicPartition) -> JournalMark {
         let last = self.members.get(&partition).map(|member| &member.last);
         JournalMark(last.or_else(|| self.former.get(&partition)).map_or(0, |last| last.next().0))

@@ -1,5 +1,6 @@
 //! Finds the files and folders of a log directory that have records, but belong to no open log.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -10,6 +11,19 @@ use crate::journal::DAMAGED_JOURNAL_FOLDER;
 use crate::state::{FileKind, FileName, FolderName};
 
 impl LogDir {
+    /// The partitions that have a folder in any state, or may have frames in the journal.
+    pub fn stored_partitions(&self) -> io::Result<BTreeSet<TopicPartition>> {
+        let mut partitions = BTreeSet::new();
+        // A listing may miss a folder that is renamed meanwhile.
+        for _ in 0..2 {
+            let paths = self.fs().list(self.path())?;
+            let names = paths.iter().filter_map(|it| FolderName::parse(it.file_name()?.to_str()?));
+            partitions.extend(names.map(|name| name.partition));
+        }
+        partitions.extend(self.journal.partitions());
+        Ok(partitions)
+    }
+
     /// A folder of the partition that is not set aside: a future log, a log, or a deleted log.
     /// Looks in the order of their renames, so that no rename hides a folder.
     pub fn any_folder_of(&self, partition: TopicPartition) -> Option<PathBuf> {

@@ -43,6 +43,7 @@ fn records() -> Vec<RightsRow> {
     let compact = |topic, run| n::CompactTopicsRequest {
         topics: vec![n::CompactTopic { topic, partitions: vec![FIRST] }],
         run,
+        end: None,
     };
     let leader_epoch = LeaderEpoch::UNCHECKED;
     vec![
@@ -93,8 +94,13 @@ fn records() -> Vec<RightsRow> {
         native(&[(Describe, Topic)], |it| n::DescribeErasuresRequest {
             topics: vec![it.id],
             lists_leftovers: true,
+            lists_store: true,
+            metadata_index_min: 0,
         })
         .by_id(),
+        native(&[(Delete, Topic)], |it| n::SweepTopicRequest { topic: it.id })
+            .or((Delete, Cluster))
+            .by_id(),
         native(&[(Describe, Topic)], move |it| compact(it.id, false)).by_id(),
         native(&[(Alter, Topic)], move |it| compact(it.id, true)).by_id(),
         native(&[(Write, Topic)], |_| init(None)).or((IdempotentWrite, Cluster)).on_any_topic(),

@@ -79,23 +79,33 @@ codes! {
         "broker {broker} keeps files that may have the records: {subjects}",
         "; `thalweg cluster stray --topic {topic}` lists them, and --remove deletes them";
 
-    /// The folder of a former replica, or its part of the journal.
+    /// The folder of a former replica or of a purged topic, or its part of the journal.
     OLD_FILES = "old-files", Unknown, Report,
         "broker {broker} has yet to delete {subjects}", "; the same command checks again";
 
+    /// The topic is purged, or no longer tiered. The command has the objects swept at once, if the
+    /// user may delete the topic.
+    OLD_OBJECTS = "old-objects", Unknown, Report,
+        "the store still has objects of topic {topic}, in {subjects}",
+        "; the same command waits for their sweep again, and `thalweg remote status` shows what \
+         delays it";
+
+    /// Each replica has compacted on its own, so followers may have values that the leader lacks.
+    ONCE_COMPACTED = "once-compacted", Unknown, Report,
+        "topic {topic} was compacted before, so the followers of {subjects} may have older values",
+        "; set cleanup.policy=compact again and erase by key, or leave the topic out";
+
+    /// No readable record matches, but the bytes of deleted and replaced records may.
+    UNTOUCHED = "untouched", Unknown, Report,
+        "topic {topic} is protected, so only its readable records were checked",
+        "; lift its deletion.protection and repeat the command, or leave the topic out";
+
     IN_TRASH = "in-trash", Unknown, Report,
         "the trash has a deleted topic {topic}, which was not searched",
-        "; restore it and erase there, or purge it with `thalweg trash purge {topic}`. The objects \
-         of a tiered topic then stay in the store for up to twice tiering.sweep_delay_ms, even if \
-         this command says `complete`";
+        "; restore it and erase there, or purge it with `thalweg trash purge {topic}`";
 
     UNCHECKED = "unchecked", Unknown, Report,
         "{subjects} could not be checked: {cause}", "; repeat the command";
-
-    /// No readable record matches. The bytes of deleted and replaced records leave at their usual
-    /// time.
-    UNTOUCHED = "untouched", Harmless, Warn,
-        "topic {topic} has {setting}, so only its readable records were checked", "";
 
     BYTES_ONLY = "bytes-only", Harmless, Warn,
         "records of topic {topic} seem to have a schema, and only their bytes were compared", "";

@@ -8,7 +8,7 @@
 //! - An order names only records that the plan has read, each with the leader epoch of its batch.
 //!   So it cannot hit another record that an election has put at the same offset.
 //! - The result is `complete` only after a search without gaps, and a positive answer from the
-//!   controller and from every broker.
+//!   controller, from every broker and from the store.
 //! - No state is kept. A repeated erasure finds what is left, and waits for the open orders.
 //! - A report has no condition, and no part of a record.
 

@@ -7,6 +7,9 @@
 //! any        -> Refused      another attempt would fail in the same way
 //! ```
 //!
+//! Without a hit, replicas compact only as far as one of them has already. So no consumer loses a
+//! value that `min.compaction.lag.ms` promises, however busy the topic is.
+//!
 //! The order of a compacted partition has no ranges. Its end proves that no replaced file and no
 //! journal has the records. Each step may be repeated, so it may be cancelled at any time.
 
@@ -122,6 +125,8 @@ impl<'a> PartitionProgress<'a> {
         let admin = client.admin();
         match &mut self.stage {
             ErasureStage::Tombstones if planned.tombstones.is_empty() || topic.is_mirror => {
+                // This also excludes brokers of 0.6.0, which would compact all records.
+                admin.validate_erasure(&topic.name, topic.id, planned.partition, &[]).await?;
                 let end = highest_cleaned_end(&admin, topic, planned).await?.max(planned.hits_end);
                 Ok(ErasureStage::Compacting { end, runs: BTreeMap::new() })
             }
@@ -245,7 +250,11 @@ async fn compact(
             });
             return Err(StageError::Refused(format!("broker {broker}: {cause}")));
         }
-        admin.compact_replica(topic.id, planned.partition, broker).await?;
+        if planned.hits_end == Offset::ZERO {
+            admin.compact_replica_below(topic.id, planned.partition, broker, end).await?;
+        } else {
+            admin.compact_replica(topic.id, planned.partition, broker).await?;
+        }
     }
     result
 }

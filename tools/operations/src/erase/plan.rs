@@ -23,6 +23,7 @@ use super::request::{ChosenRecords, ErasureRequest, PositionRange};
 use super::verdict::{self, LARGE_SHARE_DIVISOR, TopicFacts};
 use crate::clock::wall_clock;
 use crate::find::FindProgress;
+use crate::topics::ChosenTopics;
 use crate::values::count;
 use crate::{Failure, Fingerprint, Preview};
 
@@ -35,6 +36,8 @@ pub struct ErasurePlan {
     pub(super) cluster: ClusterId,
     /// The time at which the search began.
     pub(super) searched_at: TimestampMs,
+    /// It also chooses among the topics that are deleted.
+    pub(super) chosen: ChosenTopics,
     pub(super) topics: Vec<PlannedTopic>,
     /// The refusals, the gaps of the search, and the copies outside of these topics.
     pub verdict: Verdict,
@@ -85,11 +88,13 @@ impl ErasurePlan {
             let mut plan = Self {
                 cluster: admin.cluster_id().await?,
                 searched_at: wall_clock(),
+                chosen: request.topics.clone(),
                 topics: Vec::new(),
                 verdict: Verdict::default(),
                 hints: Vec::new(),
             };
-            let names = request.topics.names(&admin).await?;
+            let trash = elsewhere::in_trash(&admin, &request.topics).await;
+            let names = elsewhere::live_names(&admin, &request.topics).await?;
             for name in &names {
                 let found = match &request.records {
                     ChosenRecords::Matching(conditions) => {
@@ -110,7 +115,7 @@ impl ErasurePlan {
             if plan.records() > 0 {
                 plan.hints.clear();
             }
-            plan.verdict.extend(elsewhere::find(&admin, &request.topics, &names).await);
+            plan.verdict.extend(elsewhere::find(&admin, &request.topics, &names, trash).await);
             Ok(plan)
         })
     }

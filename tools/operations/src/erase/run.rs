@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
-use thalweg_client::admin::{ErasureStatus, OpenErasure, PartitionErasure};
+use thalweg_client::admin::{ErasureStatus, LeftoverKind, OpenErasure, PartitionErasure};
 use thalweg_client::{AdminError, Client, ErrorCode, PartitionIndex, TopicId};
 use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Finding, Subject, Verdict};
@@ -18,6 +18,9 @@ use crate::clock::Started;
 
 /// While orders are open, all brokers are asked only this often, because they read their disks.
 const STATUS_INTERVAL: Duration = Duration::from_secs(3);
+
+/// The same while only leftovers remain.
+const LEFTOVERS_INTERVAL: Duration = Duration::from_secs(1);
 
 type PartitionKey = (TopicId, PartitionIndex);
 
@@ -83,17 +86,30 @@ impl<'a> Erasure<'a> {
             }
             let is_idle = self.awaited.is_empty()
                 && !self.partitions.iter().any(PartitionProgress::can_advance);
-            if is_idle || self.asked_brokers.elapsed() >= STATUS_INTERVAL {
+            let interval = if is_idle { LEFTOVERS_INTERVAL } else { STATUS_INTERVAL };
+            if (is_idle && !self.is_status_final) || self.asked_brokers.elapsed() >= interval {
                 match client.admin().erasure_status(&topics).await {
                     Ok(status) => self.note_status(status, is_idle),
                     Err(error) => return self.note_error(&error) || !is_idle,
                 }
+                self.request_sweeps().await;
             }
             let is_temporary = |status: &ErasureStatus| {
                 status.leftovers.iter().any(|leftover| leftover.kind.ends_by_itself())
             };
             !is_idle || self.status.as_ref().is_ok_and(is_temporary)
         })
+    }
+
+    /// Repeated with each status, because a new controller does not know the requests.
+    async fn request_sweeps(&self) {
+        let Ok(status) = &self.status else { return };
+        for leftover in &status.leftovers {
+            if let (LeftoverKind::Objects, Some((topic, _))) = (leftover.kind, leftover.partition) {
+                // After a refusal, the objects leave with the usual sweep.
+                drop(self.client.admin().sweep_topic(topic).await);
+            }
+        }
     }
 
     fn note_orders(&mut self, partitions: &[PartitionErasure]) {
@@ -114,10 +130,14 @@ impl<'a> Erasure<'a> {
     /// Returns whether the request may succeed later.
     fn note_error(&mut self, error: &AdminError) -> bool {
         self.status = Err(error.to_string());
+        self.is_status_final = false;
         error.code().is_none_or(ErrorCode::is_retriable)
     }
 
-    fn note_status(&mut self, status: ErasureStatus, is_final: bool) {
+    fn note_status(&mut self, mut status: ErasureStatus, is_final: bool) {
+        // A purged topic whose name is forgotten may have had a chosen name.
+        let chosen = &self.plan.chosen;
+        status.leftovers.retain(|it| it.former_name.as_ref().is_none_or(|it| chosen.contains(it)));
         for partition in &status.partitions {
             if let Some(awaited) = self.awaited.get_mut(&(partition.topic, partition.partition)) {
                 awaited.copies = partition.order.as_ref().and_then(awaited_copies);
@@ -182,7 +202,9 @@ impl<'a> Erasure<'a> {
             // A leftover of a whole disk concerns each topic.
             let mut topics = self.plan.topics.iter();
             let topic = topics.find(|it| leftover.partition.is_none_or(|(id, _)| id == it.id));
-            let topic = topic.map_or("TOPIC", |topic| topic.name.as_str());
+            let name = topic.map(|it| it.name.clone()).or_else(|| leftover.former_name.clone());
+            let name = name.or_else(|| leftover.partition.map(|(id, _)| id.to_string()));
+            let topic = name.as_deref().unwrap_or("TOPIC");
             verdict.add(of_leftover(leftover.broker, leftover.kind, &leftover.path, topic));
         }
     }
@@ -212,6 +234,7 @@ mod tests {
         let plan = ErasurePlan {
             cluster: ClusterId::from_bytes([1; 16]),
             searched_at: TimestampMs::new(0),
+            chosen: ChosenTopics::Named("orders".to_owned()),
             topics: Vec::new(),
             verdict: Verdict::default(),
             hints: Vec::new(),
@@ -220,8 +243,8 @@ mod tests {
         assert_eq!(report.result, ErasureResult::Incomplete);
         assert_eq!(report.codes, [erase::UNCHECKED.name].into());
 
-        let chosen = ChosenTopics::Named("orders".to_owned());
-        let codes = elsewhere::find(&client.admin(), &chosen, &[]).await.codes();
+        let found = elsewhere::find(&client.admin(), &plan.chosen, &[], Verdict::default()).await;
+        let codes = found.codes();
         assert_eq!(codes[..2], [erase::UNCHECKED, erase::UNLISTED_QUEUES]);
     }
 }

@@ -41,10 +41,9 @@ pub(super) struct TopicFacts {
 
 impl TopicFacts {
     /// Whether the topic gets neither an order nor a compaction, because no record matches and it
-    /// forbids them.
+    /// refuses them.
     pub(super) const fn is_untouched(&self) -> bool {
-        let has_hits = self.tombstone_time.is_some();
-        (self.refusal.is_some() && self.records == 0) || (self.has_minimum_lag && !has_hits)
+        self.refusal.is_some() && self.records == 0
     }
 
     pub(super) fn verdict(&self) -> Verdict {
@@ -53,16 +52,14 @@ impl TopicFacts {
         if self.needs_keys {
             verdict.add(finding(erase::COMPACTED_TOPIC));
         }
-        let untouched = |setting| finding(erase::UNTOUCHED).with("setting", setting);
         if let Some((error, cause)) = &self.refusal {
             verdict.add(match (self.records, error) {
                 (1.., _) => finding(erase::REFUSED).with("cause", cause),
-                (0, ErrorCode::TopicProtected) => untouched("deletion.protection"),
+                (0, ErrorCode::TopicProtected) => finding(erase::UNTOUCHED),
                 (0, _) => finding(erase::NOT_ORDERED).with("cause", cause),
             });
-        } else if self.is_untouched() {
-            verdict.add(untouched("min.compaction.lag.ms"));
-        } else if self.has_minimum_lag {
+        } else if self.has_minimum_lag && self.tombstone_time.is_some() {
+            // Without a hit, replicas only catch up with each other.
             verdict.add(finding(erase::MINIMUM_LAG));
         }
         let (size, unit) =
@@ -166,6 +163,12 @@ pub(super) fn of_leftover(
     topic: &str,
 ) -> Finding {
     let code = match kind {
+        LeftoverKind::UnreadableStore => {
+            let subject = Subject::Other("the store".to_owned());
+            return Finding::new(erase::UNCHECKED, subject).with("cause", printable(path));
+        }
+        LeftoverKind::Objects => erase::OLD_OBJECTS,
+        LeftoverKind::FormerCompaction => erase::ONCE_COMPACTED,
         LeftoverKind::OfflineDirectory => erase::OFFLINE_DISK,
         _ if kind.ends_by_itself() => erase::OLD_FILES,
         _ => erase::STRAY_FILES,
@@ -219,8 +222,8 @@ mod tests {
     #[test]
     fn minimum_lag_is_broken_only_for_hits_and_with_consent() {
         let without_hits = TopicFacts { has_minimum_lag: true, ..topic(0) };
-        assert!(without_hits.is_untouched());
-        assert_eq!(without_hits.verdict().codes(), [erase::UNTOUCHED]);
+        assert!(!without_hits.is_untouched());
+        assert_eq!(without_hits.verdict(), Verdict::default());
         let with_hits = TopicFacts { tombstone_time: Some(Duration::ZERO), ..without_hits };
         assert_eq!(with_hits.verdict().codes(), [erase::MINIMUM_LAG, erase::TOMBSTONES]);
     }
@@ -257,6 +260,9 @@ mod tests {
             (LeftoverKind::TruncatedTail, erase::STRAY_FILES),
             (LeftoverKind::OfflineDirectory, erase::OFFLINE_DISK),
             (LeftoverKind::FormerReplica, erase::OLD_FILES),
+            (LeftoverKind::Objects, erase::OLD_OBJECTS),
+            (LeftoverKind::UnreadableStore, erase::UNCHECKED),
+            (LeftoverKind::FormerCompaction, erase::ONCE_COMPACTED),
         ] {
             assert_eq!(of_leftover(BrokerId::new(1), kind, "/data", "orders").code, code);
         }

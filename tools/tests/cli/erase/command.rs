@@ -138,7 +138,7 @@ fn compaction_that_is_held_back_is_incomplete() {
 fn absent_key_does_not_wait_for_young_records() {
     let site = ErasureSite::start();
     site.create("profiles", "-c cleanup.policy=compact -c min.compaction.lag.ms=1h");
-    assert_codes(&site.erase("profiles --key nobody"), &[erase::UNTOUCHED]);
+    assert_codes(&site.erase("profiles --key nobody"), &[]);
     assert!(site.missing("profiles").is_empty());
 }
 
@@ -182,6 +182,17 @@ fn bytes_of_deleted_records_are_erased_too() {
 }
 
 #[test]
+fn protected_topic_with_deleted_records_is_incomplete() {
+    let site = ErasureSite::start();
+    site.create("orders", "");
+    site.run("topic delete-records orders --before 5 --yes").good();
+    site.run("topic alter orders --yes --config deletion.protection=true").good();
+    let ran = site.run("erase orders --key anna --yes --output json");
+    assert_codes(&ran.failed(1, &["not complete"]).json(), &[erase::UNTOUCHED]);
+    assert!(!site.traces("data").is_empty());
+}
+
+#[test]
 fn report_names_dead_letters_and_the_trash() {
     let site = ErasureSite::start();
     site.create("mails", "");
@@ -194,7 +205,7 @@ fn report_names_dead_letters_and_the_trash() {
 
     site.run("trash purge mails --yes").good();
     assert_codes(&site.erase("--pattern mails.* --key anna"), &[]);
-    until_blocking("the purged topic is gone", || site.traces("data").is_empty());
+    assert!(site.traces("data").is_empty(), "the purged topic has left records");
 }
 
 #[test]

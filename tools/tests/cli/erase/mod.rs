@@ -2,6 +2,7 @@
 
 mod backups;
 mod command;
+mod leftovers;
 mod questions;
 
 use std::path::PathBuf;

@@ -13,7 +13,7 @@ use crate::controller::{
     Deletion, MergeChange, RestoreOrder, TopicChange, TopicSelector, plan_new_cluster, recover,
 };
 use crate::metadata::former_names::{FORMER_NAMES_MAX, LostName};
-use crate::metadata::record::{NamesLost, TRASH_SINCE};
+use crate::metadata::record::{NamesLost, TRASH_SINCE, TopicDeleted, TopicRenamed};
 use crate::metadata::trashed::Trashed;
 use crate::purging::{Purge, PurgeFacts, PurgeReason, TrashOnDisk, due_purges};
 use crate::usage::DiskUsage;
@@ -291,6 +291,20 @@ fn only_the_last_names_are_remembered() {
     let epoch_min = |number| image.leader_epoch_min(&name(number), TopicId::NONE).get();
     assert_eq!([0, 1, 2, FORMER_NAMES_MAX].map(epoch_min), [5, 0, 5, 5]);
     assert_eq!([1, 2].map(|number| image.last_name_of_deleted(id(number))), [None, Some(&name(2))]);
+}
+
+#[test]
+fn earlier_name_never_counts_as_the_last_name() {
+    let mut image = Image::clone(&ControllerCluster::with_partition(&[]).image);
+    let topic = topic_partition(0).topic;
+    let name = TopicName::new("last").unwrap();
+    image.replay(&TopicRenamed { topic, name: name.clone(), trashed: None }.into()).unwrap();
+    image.replay(&TopicDeleted { topic }.into()).unwrap();
+    assert_eq!(image.last_name_of_deleted(topic), Some(&name));
+    let namesake = TopicId::from_bytes([0xee; 16]);
+    let lost = LostName { name, topic: namesake, highest_epoch: LeaderEpoch::FIRST };
+    image.replay(&NamesLost { names: vec![lost] }.into()).unwrap();
+    assert_eq!(image.last_name_of_deleted(topic), None);
 }
 
 #[test]

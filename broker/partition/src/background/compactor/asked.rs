@@ -1,11 +1,11 @@
 //! Requested compactions, the state of each compacted log, and the memory of the runs. The
 //! compactor's threads share them with each other and with its callers.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
-use thalweg_protocol::TopicPartition;
+use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_runtime::Monotonic;
 use thalweg_safeguards::MutexExt;
 use thalweg_storage::CompactionError;
@@ -68,11 +68,19 @@ pub(super) struct CompactorShared {
 #[derive(Debug, Default)]
 pub(super) struct CompactorState {
     pub(super) stopped: bool,
-    /// The requested partitions, each at most once.
-    pub(super) asked: BTreeSet<TopicPartition>,
+    /// The requested partitions, each with the offset at which its run ends, if it has one.
+    pub(super) asked: BTreeMap<TopicPartition, Option<Offset>>,
     pub(super) logs: HashMap<TopicPartition, Standing>,
     /// The memory for keys that parallel runs hold, in bytes.
     taken_memory: usize,
+}
+
+impl CompactorState {
+    /// Two requests share the run that goes further.
+    pub(super) fn ask(&mut self, topic_partition: TopicPartition, end: Option<Offset>) {
+        let known = self.asked.entry(topic_partition).or_insert(end);
+        *known = known.zip(end).map(|(known, end)| known.max(end));
+    }
 }
 
 /// The memory of one run, which returns when this is dropped.
@@ -95,9 +103,9 @@ impl Drop for KeyMemory<'_> {
 }
 
 impl CompactorHandle {
-    /// Requests a run for a partition in the table.
-    pub fn ask(&self, topic_partition: TopicPartition) {
-        self.shared.state.locked().asked.insert(topic_partition);
+    /// Requests a run for a partition in the table. No record from `end` on replaces another.
+    pub fn ask(&self, topic_partition: TopicPartition, end: Option<Offset>) {
+        self.shared.state.locked().ask(topic_partition, end);
         self.shared.changed.notify_all();
     }
 
@@ -106,7 +114,7 @@ impl CompactorHandle {
         let state = self.shared.state.locked();
         let mut log = state.logs.get(&topic_partition).cloned().unwrap_or_default();
         // The end of a run does not answer a request that has arrived during that run.
-        log.is_asked |= state.asked.contains(&topic_partition);
+        log.is_asked |= state.asked.contains_key(&topic_partition);
         log
     }
 }
@@ -146,14 +154,14 @@ impl CompactorShared {
     }
 
     /// Takes a request. Its log counts as asked until the run ends.
-    pub(super) fn next_asked(&self) -> Option<TopicPartition> {
+    pub(super) fn next_asked(&self) -> Option<(TopicPartition, Option<Offset>)> {
         let mut state = self.state.locked();
         if state.stopped {
             return None;
         }
-        let topic_partition = state.asked.pop_first()?;
+        let (topic_partition, end) = state.asked.pop_first()?;
         state.logs.entry(topic_partition).or_default().is_asked = true;
-        Some(topic_partition)
+        Some((topic_partition, end))
     }
 }
 
@@ -180,10 +188,11 @@ mod tests {
             TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(0));
         let end_run =
             || handle.shared.state.locked().logs.insert(topic_partition, Standing::default());
-        handle.ask(topic_partition);
+        handle.ask(topic_partition, None);
+        handle.ask(topic_partition, Some(Offset::new(7)));
         end_run();
         assert!(handle.standing(topic_partition).is_asked);
-        assert_eq!(handle.shared.next_asked(), Some(topic_partition));
+        assert_eq!(handle.shared.next_asked(), Some((topic_partition, None)));
         assert!(handle.standing(topic_partition).is_asked);
         end_run();
         assert!(!handle.standing(topic_partition).is_asked);

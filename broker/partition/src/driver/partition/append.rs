@@ -695,6 +695,11 @@ impl Partition {
         }
     }
 
+    /// Whether its topic is [stopped](Self::set_space_stop).
+    pub(crate) fn is_stopped(&self) -> bool {
+        self.space_stop.load().is_some()
+    }
+
     /// Sets the slack that the last measurement of the disk allows; `None` if no stop is near.
     pub fn set_slack_bytes(&self, bytes: Option<u64>) {
         self.slack_bytes.store(bytes.unwrap_or(u64::MAX), Ordering::Relaxed);
@@ -706,7 +711,7 @@ impl Partition {
     /// The bytes that retention, compaction and uploads may each leave for later. Above that, their
     /// work is due at once. It shrinks as a stop approaches, and is 0 during a stop.
     pub fn slack_bytes(&self) -> u64 {
-        if self.space_stop.load().is_some() { 0 } else { self.slack_bytes.load(Ordering::Relaxed) }
+        if self.is_stopped() { 0 } else { self.slack_bytes.load(Ordering::Relaxed) }
     }
 
     /// Whether a stop is so near that the log is larger than its [slack](Self::slack_bytes).

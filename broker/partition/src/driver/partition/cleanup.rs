@@ -23,7 +23,7 @@ use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_storage::checkpoint::CheckpointError;
 use thalweg_storage::{
     CompactionError, CompactionOptions, CompactionPlan, CompactionRequest, CompactionStats,
-    DeletedSegments, Head, Log, LogError, Reclaiming, SegmentAge, SegmentAppend, compact,
+    DeletedSegments, Head, Log, LogError, Reclaiming, SegmentAge, SegmentAppend, compact_below,
 };
 
 use super::Partition;
@@ -478,6 +478,11 @@ impl Partition {
         self.settings().log.compaction.is_some()
     }
 
+    /// Whether compaction has changed the log before it was switched off. Replicas then differ.
+    pub fn was_compacted(&self) -> bool {
+        !self.is_compacted() && self.reader.cleaned_end() > self.reader.local_start()
+    }
+
     /// The plan of a run that would start now; `None` if the topic is not compacted.
     pub fn plan_compaction(&self, clock: &dyn Clock) -> Option<CompactionPlan> {
         let rules: CompactionOptions = self.settings().log.compaction?;
@@ -520,20 +525,22 @@ impl Partition {
         request: &CompactionRequest,
         pace: &mut dyn FnMut(u64) -> bool,
     ) -> Result<CompactionStats, CompactionError> {
-        self.compact_keeping(false, request, pace)
+        self.compact_keeping(false, request, None, pace)
     }
 
-    /// With `keeps_tombstones`, no tombstone or marker expires.
+    /// With `keeps_tombstones`, no tombstone or marker expires. See [`compact_below`] for
+    /// `keys_end`.
     pub(crate) fn compact_keeping(
         &self,
         keeps_tombstones: bool,
         request: &CompactionRequest,
+        keys_end: Option<Offset>,
         pace: &mut dyn FnMut(u64) -> bool,
     ) -> Result<CompactionStats, CompactionError> {
         let with_log = |with: &mut dyn FnMut(&mut _)| self.with_log(with);
         let kept_from =
             || if keeps_tombstones { Offset::ZERO } else { self.tombstones_kept_from() };
-        compact(&self.reader, &with_log, &kept_from, request, pace)
+        compact_below(&self.reader, &with_log, &kept_from, request, keys_end, pace)
     }
 
     pub(crate) fn has_minimum_lag(&self) -> bool {

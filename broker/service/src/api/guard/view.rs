@@ -244,6 +244,25 @@ impl View {
         )
     }
 
+    /// Checks an operation on the topic with this id, which may be deleted for good. If its name is
+    /// forgotten, that needs the right on the cluster.
+    pub(in crate::api) fn require_by_last_name(
+        &self,
+        operation: Operation,
+        id: TopicId,
+    ) -> Result<(), Failure> {
+        if !self.image.was_deleted(id) {
+            return self.require_by_id(operation, id);
+        }
+        match self.image.last_name_of_deleted(id) {
+            Some(name) => {
+                let description = format_args!("the deleted topic with id {id}");
+                self.require_concealed(operation, name.as_str(), description)
+            }
+            None => self.require(operation, Resource::Cluster),
+        }
+    }
+
     /// Checks an operation on the topic with this id, which may be in the trash.
     pub(in crate::api) fn require_by_public_name(
         &self,

@@ -13,6 +13,8 @@ pub struct Request {
     pub items: Vec<TopicPartition>,
     /// Whether to request a run, or only to describe the logs.
     pub run: bool,
+    /// No record from this offset on replaces another.
+    pub end: Option<Offset>,
 }
 
 /// The state of each log, in the order of the request.
@@ -60,7 +62,7 @@ impl Call for Request {
                     check_settings_are_current(services)?;
                 }
                 if self.run {
-                    services.compactor.ask(topic_partition);
+                    services.compactor.ask(topic_partition, self.end);
                     let name = partition.topic();
                     let topic = Resource::Topic(name.as_str());
                     let detail = format!("compact partition {} now", topic_partition.partition);

@@ -1,26 +1,20 @@
-//! Describes the orders of erasure, and the places on this broker that no order covers.
-//!
-//! A replica checks its broker's disks before it confirms. So the *leftovers* are only the files
-//! that are kept for an operator, the disks that cannot be read, and what a replica has left on a
-//! broker that it has moved away from.
+//! Describes the orders of erasure, and the [leftovers](super::leftovers) that no order covers.
 
-use std::io;
-use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
 
-use thalweg_cluster::{ErasedCopy, Image, Topic};
-use thalweg_partition::{Directory, ExplainedWait, PartitionTable};
+use thalweg_cluster::{ErasedCopy, Image};
+use thalweg_partition::{ExplainedWait, PartitionTable};
 use thalweg_protocol::native::{
     DescribeErasuresRequest, DescribeErasuresResponse, DescribedCopy, DescribedErasure,
-    DescribedLeftover, DescribedOrder, ErasureWait, LeftoverKind,
+    DescribedLeftover, DescribedOrder, ErasureWait,
 };
-use thalweg_protocol::{BrokerId, PartitionIndex, TopicId, TopicPartition};
+use thalweg_protocol::{BrokerId, ErrorCode, TopicId, TopicPartition};
 
-use crate::api::in_pool::answer_all;
-use crate::api::{Authorized, Call, Checked, Guard, Operation, Permit, Started};
-
-/// Stands for all partitions of a log directory.
-pub(in crate::api) const WHOLE_DIRECTORY: TopicPartition =
-    TopicPartition::new(TopicId::NONE, PartitionIndex::new(-1));
+use super::leftovers;
+use crate::api::{
+    Authorized, Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started,
+};
 
 impl Call for DescribeErasuresRequest {
     type Response = DescribeErasuresResponse;
@@ -28,6 +22,10 @@ impl Call for DescribeErasuresRequest {
     fn rule(&mut self, guard: &Guard<'_>) -> Authorized<Self::Response> {
         self.topics.sort_unstable();
         self.topics.dedup();
+        self.topics.retain(|topic| *topic != TopicId::NONE);
+        if self.topics.is_empty() && (self.lists_leftovers || self.lists_store) {
+            guard.require(Operation::Describe, Resource::Cluster)?;
+        }
         if let Some(view) = guard.view_to_check(Operation::Describe) {
             for topic in &self.topics {
                 view.require_by_id(Operation::Describe, *topic)?;
@@ -36,22 +34,62 @@ impl Call for DescribeErasuresRequest {
         Ok(Permit::whole())
     }
 
-    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Self::Response> {
-        // `usize::MAX` items always run in the read pool, which may wait for the disk.
-        answer_all(services, usize::MAX, move |services| {
-            let image = services.metadata.image();
-            let table = &*services.table;
-            let topics: Vec<&Topic> =
-                self.topics.iter().filter_map(|id| image.topic(*id).map(|it| &**it)).collect();
-            let partitions = topics.iter().flat_map(|topic| topic.partition_ids());
-            let is_listed = self.lists_leftovers && !topics.is_empty();
-            Ok(DescribeErasuresResponse {
-                broker: table.me(),
-                brokers: image.brokers().map(|broker| broker.id).collect(),
-                partitions: partitions.filter_map(|it| describe(&image, table, it)).collect(),
-                leftovers: if is_listed { leftovers(&image, table, &topics) } else { Vec::new() },
-            })
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
+        Started::pending(async move {
+            let image = image_with(&services, self.metadata_index_min, context.timeout).await?;
+            let mut found = Vec::new();
+            if self.lists_store {
+                let listed = leftovers::in_store(&services, &image, &self.topics, context.timeout);
+                found = Box::pin(listed).await;
+            }
+            let pool = services.reads.clone();
+            let rights = Arc::clone(&context.rights);
+            let respond = move || {
+                let table = &*services.table;
+                if self.lists_leftovers {
+                    found.extend(leftovers::on_disks(&image, table, &self.topics));
+                }
+                let may_see =
+                    |name: &str| rights.allows(&image, Operation::Describe, Resource::Topic(name));
+                found.retain(|it| it.former_name.as_deref().is_none_or(may_see));
+                response(&image, table, &self.topics, found)
+            };
+            Ok(pool.run(respond).await)
         })
+    }
+}
+
+/// An image from this index on. An older one may not know that a topic was purged.
+async fn image_with(
+    services: &Services,
+    index_min: u64,
+    timeout: Duration,
+) -> Result<Arc<Image>, Failure> {
+    let mut images = services.metadata.subscribe();
+    let arrival = images.wait_for(|image| image.index().get() >= index_min);
+    drop(tokio::time::timeout(timeout / 2, arrival).await);
+    let image = Arc::clone(&images.borrow());
+    if image.index().get() >= index_min {
+        return Ok(image);
+    }
+    let message = format!("the metadata of broker {} is out of date", services.table.me());
+    Err(Failure::new(ErrorCode::TimedOut, message))
+}
+
+fn response(
+    image: &Image,
+    table: &PartitionTable,
+    topics: &[TopicId],
+    leftovers: Vec<DescribedLeftover>,
+) -> DescribeErasuresResponse {
+    let topics = topics.iter().filter_map(|id| image.topic(*id));
+    let partitions = topics.flat_map(|topic| topic.partition_ids());
+    DescribeErasuresResponse {
+        broker: table.me(),
+        metadata_index: image.changed().get(),
+        brokers: image.brokers().map(|broker| broker.id).collect(),
+        partitions: partitions.filter_map(|it| describe(image, table, it)).collect(),
+        leftovers,
     }
 }
 
@@ -115,60 +153,4 @@ fn replica_wait(
         Ok(partition) => partition.erasure().replica_wait(),
         Err(error) => Some((ErasureWait::Offline, error.to_string())),
     }
-}
-
-fn leftovers(image: &Image, table: &PartitionTable, topics: &[&Topic]) -> Vec<DescribedLeftover> {
-    let mut found = Vec::new();
-    for directory in table.directories() {
-        let dir = directory.dir();
-        let listed = (!dir.is_offline()).then(|| leftovers_in(directory, table.me(), topics));
-        found.extend(listed.and_then(Result::ok).unwrap_or_else(|| {
-            vec![leftover(LeftoverKind::OfflineDirectory, WHOLE_DIRECTORY, dir.path())]
-        }));
-    }
-    // A directory that was unusable at the start is not in the table.
-    let registered = image.broker(table.me()).into_iter().flat_map(|me| &me.directories);
-    let is_open = |id| table.directories().iter().any(|it| it.dir().directory_id() == id);
-    found.extend(registered.filter(|id| !is_open(**id)).map(|id| {
-        let name = format!("the log directory with the id {id}");
-        leftover(LeftoverKind::OfflineDirectory, WHOLE_DIRECTORY, Path::new(&name))
-    }));
-    found
-}
-
-fn leftovers_in(
-    directory: &Directory,
-    me: BrokerId,
-    topics: &[&Topic],
-) -> io::Result<Vec<DescribedLeftover>> {
-    let dir = directory.dir();
-    let mut found = Vec::new();
-    for (topic, entry) in topics.iter().flat_map(|it| it.partitions.iter().map(move |at| (it, at)))
-    {
-        let topic_partition = TopicPartition::new(topic.id, entry.index);
-        let mut add = |kind, path: &Path| found.push(leftover(kind, topic_partition, path));
-        if entry.replica(me).is_some() {
-            for path in dir.truncated_tails(topic_partition)? {
-                add(LeftoverKind::TruncatedTail, &path);
-            }
-        } else if let Some(folder) = dir.any_folder_of(topic_partition) {
-            add(LeftoverKind::FormerReplica, &folder);
-        } else if !directory.erase_journal_below(dir.journal_mark(topic_partition)) {
-            add(LeftoverKind::Journal, dir.path());
-        }
-    }
-    // Last, because the folder of a former replica may have been set aside meanwhile.
-    for (topic_partition, path) in dir.folders()?.strays {
-        if topics.iter().any(|topic| topic.id == topic_partition.topic) {
-            found.push(leftover(LeftoverKind::StrayFolder, topic_partition, &path));
-        }
-    }
-    let journal = dir.damaged_journal();
-    found.extend(journal.map(|it| leftover(LeftoverKind::DamagedJournal, WHOLE_DIRECTORY, &it)));
-    Ok(found)
-}
-
-fn leftover(kind: LeftoverKind, topic_partition: TopicPartition, path: &Path) -> DescribedLeftover {
-    let TopicPartition { topic, partition } = topic_partition;
-    DescribedLeftover { kind, topic, partition, path: path.display().to_string() }
 }

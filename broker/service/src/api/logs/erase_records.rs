@@ -13,7 +13,7 @@ use thalweg_protocol::native::{
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
 use crate::api::audit::{AuditedChanges, AuditedEffect, Intent, topic_name};
-use crate::api::remote::check_erasure;
+use crate::api::remote::store::check_erasure;
 use crate::api::{
     Authorized, Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services,
     Started, refuse_internal,
@@ -81,9 +81,7 @@ fn check(partition: &Partition, ranges: &[RangeToErase]) -> Result<(), String> {
             ));
         }
     }
-    let reader = partition.reader();
-    let was_compacted = !partition.is_compacted() && reader.cleaned_end() > reader.local_start();
-    if was_compacted && !ranges.is_empty() {
+    if partition.was_compacted() && !ranges.is_empty() {
         return Err(
             "the topic was compacted before, so other replicas may have older values that \
                     no search finds; set cleanup.policy=compact again, and erase by key"

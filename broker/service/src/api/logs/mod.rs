@@ -7,4 +7,5 @@ pub mod describe_producers;
 mod erase_records;
 pub mod find_records;
 pub mod leader_epoch;
+pub(super) mod leftovers;
 pub mod list_offsets;

@@ -1,9 +1,8 @@
-//! Describes, verifies and attaches the store of tiered topics.
+//! Describes, verifies, sweeps and attaches the store of tiered topics.
 
 mod attach;
 mod catalogs;
 mod describe;
-mod store;
+pub(super) mod store;
+mod sweep_topic;
 mod verify;
-
-pub(super) use store::check_erasure;

@@ -17,7 +17,7 @@ const STEP_MAX: Duration = Duration::from_secs(2);
 /// The time for the metadata to catch up before the store is checked again.
 const RECHECK_PAUSE: Duration = Duration::from_secs(1);
 
-pub(super) fn objects(services: &Services) -> Result<&Objects, Failure> {
+pub(in crate::api) fn objects(services: &Services) -> Result<&Objects, Failure> {
     let cache = services.cache.as_ref().ok_or_else(|| {
         let message = format!("broker {}: {}", services.table.me(), StoreProblem::NotConfigured);
         Failure::new(ErrorCode::InvalidConfig, message)
@@ -26,12 +26,12 @@ pub(super) fn objects(services: &Services) -> Result<&Objects, Failure> {
 }
 
 /// Uses `InvalidConfig` because clients do not retry after it: the broker has retried already.
-pub(super) fn store_failed(error: &StoreError) -> Failure {
+pub(in crate::api) fn store_failed(error: &StoreError) -> Failure {
     Failure::new(ErrorCode::InvalidConfig, error.to_string())
 }
 
 /// Gives up on the store before the client gives up, which would otherwise blame the broker.
-pub(super) async fn in_time<T>(
+pub(in crate::api) async fn in_time<T>(
     timeout: Duration,
     work: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, Failure> {

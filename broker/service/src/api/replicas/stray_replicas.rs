@@ -8,11 +8,11 @@ use thalweg_protocol::native::{
     StrayId, StrayReplica, StrayReplicasRequest, StrayReplicasResponse,
 };
 use thalweg_protocol::{ErrorCode, TopicPartition};
-use thalweg_storage::{LogDir, METADATA_FILE, PartitionMetadata};
+use thalweg_storage::LogDir;
 
 use crate::api::audit::{AuditedChanges, AuditedEffect, Intent};
 use crate::api::in_pool::answer_all;
-use crate::api::logs::describe_erasures::WHOLE_DIRECTORY;
+use crate::api::logs::leftovers::{WHOLE_DIRECTORY, name_in_folder};
 use crate::api::native_fields::split;
 use crate::api::{Authorized, Call, Checked, Failure, Guard, Operation, Resource, Started};
 
@@ -72,26 +72,20 @@ fn strays_of(dir: &LogDir) -> Vec<Stray> {
     let folder = |kind, topic_partition, path: PathBuf| {
         let files = dir.fs().list(&path).unwrap_or_default();
         let bytes = files.iter().map(|file| size(dir, file)).sum();
-        Stray { kind, topic_partition, name: topic_name(dir, &path), path, bytes }
+        let name = name_in_folder(dir, &path).unwrap_or_default();
+        Stray { kind, topic_partition, name, path, bytes }
     };
     let mut strays: Vec<_> =
         found.strays.into_iter().map(|(id, path)| folder(StrayFolder, id, path)).collect();
     for (topic_partition, in_use) in found.partitions {
         for path in dir.truncated_tails(topic_partition).unwrap_or_default() {
-            let name = topic_name(dir, &in_use);
+            let name = name_in_folder(dir, &in_use).unwrap_or_default();
             let bytes = size(dir, &path);
             strays.push(Stray { kind: TruncatedTail, topic_partition, name, path, bytes });
         }
     }
     strays.extend(dir.damaged_journal().map(|path| folder(DamagedJournal, WHOLE_DIRECTORY, path)));
     strays
-}
-
-/// The topic's name, or an empty string if the file does not contain it.
-fn topic_name(dir: &LogDir, folder: &Path) -> String {
-    let file = dir.fs().read_small(&folder.join(METADATA_FILE), PartitionMetadata::BYTES_MAX);
-    let metadata = file.ok().and_then(|bytes| PartitionMetadata::decode(&bytes).ok());
-    metadata.map_or_default(|metadata| metadata.name)
 }
 
 fn size(dir: &LogDir, file: &Path) -> u64 {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use thalweg_cluster::Catalog;
 use thalweg_metrics::amount;
+use thalweg_protocol::TopicId;
 use thalweg_runtime::run_blocking;
 use thalweg_safeguards::MutexExt;
 use thalweg_tiering::Objects;
@@ -139,8 +140,8 @@ pub(super) async fn sweep_store(options: TieringOptions, mut written: watch::Rec
     }
 }
 
-/// Until the time `due`, sweeps the partitions whose orders wait for the store, from the newest
-/// catalog. The delay protects only readers of older catalogs, and an erasure is worth more.
+/// Until the time `due`, sweeps what erasures wait for, from the newest catalog. The delay protects
+/// only readers of older catalogs, and an erasure is worth more.
 async fn sweep_for_orders(
     options: &TieringOptions,
     objects: &Objects,
@@ -155,26 +156,38 @@ async fn sweep_for_orders(
             return;
         }
         let image = || options.metadata.image();
-        let catalog = newest.borrow().clone();
-        let Some(catalog) = catalog.filter(|_| SweepScope::ordered(&image()).next().is_some())
-        else {
-            continue;
-        };
-        let now = options.clock.expiry_time();
-        let swept = sweeper.sweep(objects, &catalog, &image, now, SweepScope::Orders).await;
-        count_changes(options, &swept);
-        if let Some(report) = swept.report(&image()) {
-            options.submit(report).await;
-        }
-        if let Some(problem) = &swept.problem {
-            let is_new = options.is_new_fault("sweep", problem);
-            thalweg_runtime::warn_or_debug!(
-                is_new,
-                problem,
-                "the sweep for an erasure is incomplete"
-            );
+        let Some(catalog) = newest.borrow().clone() else { continue };
+        for scope in urgent_scopes(options, &catalog) {
+            let now = options.clock.expiry_time();
+            let swept = sweeper.sweep(objects, &catalog, &image, now, scope).await;
+            count_changes(options, &swept);
+            if let Some(report) = swept.report(&image()) {
+                options.submit(report).await;
+            }
+            if let Some(problem) = &swept.problem {
+                let is_new = options.is_new_fault("sweep", problem);
+                thalweg_runtime::warn_or_debug!(
+                    is_new,
+                    problem,
+                    "the sweep for an erasure is incomplete"
+                );
+            }
         }
     }
+}
+
+/// The orders, and the requested topics whose purge or end of tiering is in the catalog.
+fn urgent_scopes(options: &TieringOptions, catalog: &Catalog) -> Vec<SweepScope> {
+    let image = options.metadata.image();
+    let saved = catalog.image();
+    let is_saved = |id: &TopicId| match image.topic(*id) {
+        Some(topic) => saved.topic(*id).is_some_and(|it| it.is_tiered() == topic.is_tiered()),
+        None => saved.was_deleted(*id),
+    };
+    let mut report = options.report.locked();
+    let topics = report.topics_to_sweep.extract_if(.., is_saved).map(SweepScope::Topic);
+    let orders = SweepScope::ordered(&image).next().map(|_| SweepScope::Orders);
+    orders.into_iter().chain(topics).collect()
 }
 
 fn count_changes(options: &TieringOptions, swept: &Sweep) {
