@@ -6,7 +6,10 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use indicatif::ProgressBar;
 use thalweg_client::{Client, TimestampMs};
+use thalweg_command::confirm::{agree, as_previewed, ask};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
+use thalweg_command::registry::RegistryArgs;
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
 use thalweg_command::table::Table;
@@ -23,10 +26,7 @@ use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Code, Handling, Verdict};
 
 use crate::accept::{Accept, HasCodes};
-use crate::confirm::{agree, as_previewed, ask};
-use crate::connect::Connect;
 use crate::find::{Conditions, SearchedTopics};
-use crate::schema_registry::RegistryArgs;
 
 /// The pause between two requests for the progress.
 const ASK_AGAIN: Duration = Duration::from_millis(250);

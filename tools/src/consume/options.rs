@@ -7,6 +7,8 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Isolation;
+use thalweg_command::connect::Connect;
+use thalweg_command::registry::RegistryArgs;
 use thalweg_operations::read::{
     Encoding, End, EndBefore, IsolationName, ReadRequest, Start, StartFrom,
 };
@@ -14,8 +16,6 @@ use thalweg_operations::values;
 
 use super::format::{CsvArgs, Format};
 use crate::complete;
-use crate::connect::Connect;
-use crate::schema_registry::RegistryArgs;
 
 /// The memory for the records of `--last`.
 const NEWEST_BYTES_MAX: usize = 512 * 1024 * 1024;

@@ -6,6 +6,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use thalweg_client::{Client, ConsumeError, ConsumedRecord, StartAt};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::runtime::runtime;
 use thalweg_operations::export::ExportedRecords;
@@ -19,7 +20,6 @@ use super::format::{Format, Printer};
 use super::member;
 use super::options::{ConsumeArgs, TopicsToRead};
 use super::unread::{has_unread, refuse_held_back, transaction_wait};
-use crate::connect::Connect;
 use crate::schema_registry::{WarningDecoder, printed_encoding};
 
 impl ConsumeArgs {
@@ -50,8 +50,9 @@ impl ConsumeArgs {
         }
         let encoding = printed_encoding(self.encoding, format.is_json(), console);
         let registry = self.registry.decoder(&client)?;
+        let parts = |raw| format.parts(raw);
         let decoder =
-            self.registry.for_printing(&registry, |raw| format.parts(raw), encoding, console);
+            WarningDecoder::for_printing(&self.registry, &registry, parts, encoding, console);
         let mut printer = Printer::new(format, &self.csv, encoding, console)?;
         let request = match &self.group {
             Some(group) => self.request_of(group),

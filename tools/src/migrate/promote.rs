@@ -9,6 +9,8 @@ use std::time::Duration;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Admin;
+use thalweg_command::confirm::{as_previewed, ask};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
 use thalweg_command::stderr;
 use thalweg_migration::{
@@ -24,8 +26,6 @@ use thalweg_verdicts::table;
 use super::options::{SourceArgs, with_copiers};
 use crate::accept::{Accept, HasCodes};
 use crate::complete;
-use crate::confirm::{as_previewed, ask};
-use crate::connect::Connect;
 
 /// The most topics that a message names.
 const NAMED_MAX: usize = 5;

@@ -22,7 +22,9 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use rustix::process::{Resource, getrlimit};
 use thalweg_client::{AdminError, Client, ErrorCode, Job, WorkerBuilder};
+use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
+use thalweg_command::registry::RegistryArgs;
 use thalweg_command::runtime::runtime;
 use thalweg_command::signals::EndSignals;
 use thalweg_operations::failure::Failure;
@@ -37,8 +39,7 @@ use super::idle_warnings::IdleWarnings;
 use super::join::join;
 use super::process::{JobCommand, ProcessEnd, TERMINATION_GRACE, name_of};
 use crate::complete;
-use crate::connect::Connect;
-use crate::schema_registry::{KeptBytesNote, RegistryArgs};
+use crate::schema_registry::KeptBytesNote;
 
 const TIME_LIMIT_MAX: Duration = Duration::from_hours(30 * 24);
 

@@ -7,6 +7,7 @@ use thalweg_client::{Admin, ErrorCode};
 use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Finding, Subject, Verdict};
 
+use super::tables;
 use super::verdict::about_topic;
 use crate::queues::find_letter_topic;
 use crate::topics::{ChosenTopics, count_hidden};
@@ -80,6 +81,7 @@ pub(super) async fn find(
         let cause = failure.without_hints().into_text();
         verdict.add(Finding::new(erase::UNLISTED_QUEUES, subject).with("cause", cause));
     }
+    verdict.extend(tables::find(admin, names).await);
     verdict.add(Finding::new(erase::BACKUPS, Subject::Everything));
     verdict.add(Finding::new(erase::STANDBYS, Subject::Everything));
     verdict

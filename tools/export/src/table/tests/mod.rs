@@ -1,0 +1,8 @@
+//! Tests of tables, with a simulated store and a small catalog.
+
+mod fixture;
+mod foreign;
+mod golden;
+mod mock_catalog;
+mod own;
+mod places;
