@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use axum::extract::{ConnectInfo, Request};
 use axum::middleware::map_request;
+use axum::serve::ListenerExt;
 use clap::Args;
 use futures_util::future::select_all;
 use serde::Serialize;
@@ -91,7 +92,11 @@ impl ConsoleArgs {
         ConsoleAnnouncement { url, address, token }.announce(console)?;
         let _stop = stopping.drop_guard();
         let sockets = PortListener::with_twin(listener, &[]).into_sockets();
-        let servers = sockets.map(|socket| axum::serve(socket, service.clone()).into_future());
+        let servers = sockets.map(|socket| {
+            // Otherwise the end of a streamed response waits for a delayed acknowledgement.
+            let socket = socket.tap_io(|stream| drop(stream.set_nodelay(true)));
+            axum::serve(socket, service.clone()).into_future()
+        });
         tokio::select! {
             (served, ..) = select_all(servers) => {
                 served.map_err(|error| Failure::failed(format!("the console has ended: {error}")))

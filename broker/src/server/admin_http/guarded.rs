@@ -60,7 +60,10 @@ impl Guarded {
         Self { listener, tls, slots, idle_max, clock, log_limiter: Arc::default() }
     }
 
-    fn watch(&self, socket: TcpStream, address: SocketAddr) -> Watched {
+    pub(super) fn watch(&self, socket: TcpStream, address: SocketAddr) -> Watched {
+        // With Nagle's algorithm, the end of a streamed response waits 40 ms for the client's
+        // delayed acknowledgement. A socket that refuses the option is closed already.
+        drop(socket.set_nodelay(true));
         let slot = Arc::new(self.slots.occupy(address.ip()));
         let tls = self.tls.clone();
         let clock = self.clock;

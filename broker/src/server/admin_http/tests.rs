@@ -206,3 +206,18 @@ async fn connection_is_not_idle_while_the_broker_is_busy() {
     stream.read_to_string(&mut answer).await.unwrap();
     assert!(answer.ends_with("done"), "{answer:?}");
 }
+
+#[tokio::test]
+async fn accepted_socket_sends_without_delay() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let (socket, address) = listener.accept().await.unwrap();
+    let socket = socket.into_std().unwrap();
+    let observed = socket.try_clone().unwrap();
+    assert!(!observed.nodelay().unwrap());
+    let metrics = Metrics::new(&BrokerConfig::default());
+    let tls = TlsAcceptor::off(Arc::new(SystemClock::new()), Arc::clone(&metrics.security));
+    let guarded = Guarded::new(listener.into(), tls, IDLE_MAX);
+    let _watched = guarded.watch(TcpStream::from_std(socket).unwrap(), address);
+    assert!(observed.nodelay().unwrap());
+}
