@@ -3,6 +3,7 @@
 import os
 import subprocess
 import tempfile
+import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
@@ -131,6 +132,21 @@ def compare(name: str, work: Callable[[], Cost], control: str, other: Callable[[
     report("comparison_with_controls")
     for _ in range(ROUNDS):
         report("compare", f"{name}: CPU, ms", work().ms, control, other().ms)
+
+
+def wall_ms(work: Callable[[], Cost]) -> float:
+    began = time.monotonic()
+    work()
+    return (time.monotonic() - began) * 1000
+
+
+def compare_wall_time(
+    name: str, work: Callable[[], Cost], control: str, other: Callable[[], Cost]
+) -> None:
+    """Shows waits, which take no CPU time."""
+    report("comparison_with_controls")
+    for _ in range(ROUNDS):
+        report("compare", f"{name}: wall time, ms", wall_ms(work), control, wall_ms(other))
 
 
 @contextmanager

@@ -21,10 +21,12 @@ from costs import (
 from group_calls import commit
 from inputs import Inputs
 from processes import Broker, idle_percents, single_broker
-from rounds import ROUNDS, Failure, report, shrunk
+from rounds import ROUNDS, Failure, report, shrunk, wait_for
 from wire import batch
 
 RECORDS_PER_TOPIC = 20
+# A broker that uses less of a core has written its new topics back.
+QUIET_PERCENT = 3
 
 
 def report_requests(broker: Broker, name: str, command: Command) -> bytes:
@@ -92,6 +94,7 @@ def find(inputs: Inputs) -> None:
 def sampler(inputs: Inputs) -> None:
     count = shrunk(inputs.groups)
     with crowd(count) as broker:
+        wait_for("a quiet broker", lambda: idle_percents([broker])[0] < QUIET_PERCENT)
         # The console samples for a long time after a visit, so all rounds share this control.
         [unvisited] = idle_percents([broker])
         report("comparison_with_controls")

@@ -1,4 +1,4 @@
-"""The rows of the HTTP API. Only the broker's time counts."""
+"""The rows of the HTTP API. Only the broker's CPU time counts."""
 
 from contextlib import closing
 from functools import partial
@@ -9,6 +9,7 @@ from costs import (
     Call,
     Cost,
     compare,
+    compare_wall_time,
     counted,
     input_file,
     publish,
@@ -57,9 +58,8 @@ def pages(inputs: Inputs) -> None:
             publish(broker, thalweg(broker, "produce", "t", "-f", file), events.count)
         read(broker, records, records)
         for size in inputs.page_sizes:
-            compare(
-                f"HTTP pages of {size:,}, for {records:,} {events.name}, in the broker",
-                partial(read, broker, records, size),
-                "one response",
-                partial(read, broker, records, records),
-            )
+            name = f"HTTP pages of {size:,}, for {records:,} {events.name}"
+            paged = partial(read, broker, records, size)
+            whole = partial(read, broker, records, records)
+            compare(f"{name}, in the broker", paged, "one response", whole)
+            compare_wall_time(name, paged, "one response", whole)
