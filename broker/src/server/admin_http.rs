@@ -105,9 +105,11 @@ async fn serve_within(
     stop: CancellationToken,
     idle_max: Duration,
 ) {
+    let main_api = sources.api.as_ref().filter(|_| sources.port == HttpPort::Main);
+    let pool_descriptors = main_api.map_or(0, |(_, limits)| limits.pool_descriptors);
     let router = router(sources, tls.mode(), Arc::new(access));
     let router = router.into_make_service_with_connect_info::<HttpPeer>();
-    let guarded = Guarded::new(listener, tls, idle_max);
+    let guarded = Guarded::new(listener, tls, idle_max, pool_descriptors);
     let server = axum::serve(guarded, router).with_graceful_shutdown(stop.cancelled_owned());
     if let Err(error) = server.await {
         tracing::error!(%error, "the HTTP server ended");

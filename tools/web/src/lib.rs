@@ -20,8 +20,8 @@
 //! - Waiting workers share 192 clients, each for one password or token and 32 queues. 48
 //!   acknowledgements run at a time, and the others wait for up to 10 s.
 //! - Waits use the descriptors that neither log files nor `limits.connections_max` need, and then
-//!   at most half of those for connections. In a burst, a new connection is closed if 64 newer
-//!   connections arrive before its request.
+//!   at most half of those for connections. The broker's port keeps up to 512 connections without
+//!   a request, or as few as 64 if descriptors are scarce. A further connection closes the oldest.
 //!
 //! # Where things are
 //!

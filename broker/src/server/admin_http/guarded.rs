@@ -36,8 +36,8 @@ use crate::server::capacity::connection_slots::{ConnectionSlot, ConnectionSlots,
 use crate::server::closed::Closed;
 use crate::server::tls::{Channel, TlsAcceptor};
 
-/// Connections at once. One more evicts another.
-const CONNECTIONS_MAX: usize = 64;
+/// The slots that every port has, however few descriptors there are.
+const SLOTS_MIN: usize = 64;
 
 /// The pause after a failed accept, for example without free descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
@@ -53,9 +53,15 @@ pub(super) struct Guarded {
 }
 
 impl Guarded {
-    /// Closes connections on which no byte moves for `idle_max`.
-    pub(super) fn new(listener: PortListener, tls: TlsAcceptor, idle_max: Duration) -> Self {
-        let slots = ConnectionSlots::new(CONNECTIONS_MAX);
+    /// Closes connections on which no byte moves for `idle_max`. Each of the `pool_descriptors`
+    /// adds a slot.
+    pub(super) fn new(
+        listener: PortListener,
+        tls: TlsAcceptor,
+        idle_max: Duration,
+        pool_descriptors: usize,
+    ) -> Self {
+        let slots = ConnectionSlots::new(SLOTS_MIN + pool_descriptors);
         let clock = SystemClock::new();
         Self { listener, tls, slots, idle_max, clock, log_limiter: Arc::default() }
     }

@@ -200,7 +200,8 @@ async fn connection_is_not_idle_while_the_broker_is_busy() {
     };
     let router = Router::new().route("/", get(slow));
     let router = router.into_make_service_with_connect_info::<HttpPeer>();
-    tokio::spawn(axum::serve(Guarded::new(listener.into(), tls, idle_max), router).into_future());
+    let guarded = Guarded::new(listener.into(), tls, idle_max, 0);
+    tokio::spawn(axum::serve(guarded, router).into_future());
     // The read ends because the connection is idle after the response.
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.unwrap();
@@ -217,7 +218,29 @@ async fn accepted_socket_sends_without_delay() {
     assert!(!observed.nodelay().unwrap());
     let metrics = Metrics::new(&BrokerConfig::default());
     let tls = TlsAcceptor::off(Arc::new(SystemClock::new()), Arc::clone(&metrics.security));
-    let guarded = Guarded::new(listener.into(), tls, IDLE_MAX);
+    let guarded = Guarded::new(listener.into(), tls, IDLE_MAX, 0);
     let _watched = guarded.watch(TcpStream::from_std(socket).unwrap(), address);
     assert!(observed.nodelay().unwrap());
+}
+
+#[tokio::test]
+async fn pool_keeps_its_connections() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let metrics = Metrics::new(&BrokerConfig::default());
+    let tls = TlsAcceptor::off(Arc::new(SystemClock::new()), Arc::clone(&metrics.security));
+    let guarded = Guarded::new(listener.into(), tls, Duration::from_hours(1), 36);
+    let router = Router::new().route("/", get(alive));
+    tokio::spawn(axum::serve(guarded, router).into_future());
+    let mut pool = Vec::new();
+    for _ in 0..100 {
+        pool.push(TcpStream::connect(address).await.unwrap());
+    }
+    // The newest first: its response shows that all are accepted.
+    for stream in pool.iter_mut().rev() {
+        stream.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
+        let mut first = [0; 15];
+        stream.read_exact(&mut first).await.unwrap();
+        assert_eq!(&first, b"HTTP/1.1 200 OK");
+    }
 }

@@ -49,6 +49,12 @@ const BROKER_HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 /// Descriptors for neither connections nor log files.
 const OTHER_DESCRIPTORS: u64 = 160;
 
+/// The most descriptors that the HTTP API gets for the connection pools of its callers.
+const POOL_DESCRIPTORS_MAX: usize = 448;
+
+/// The HTTP API gets an eighth of the descriptors for connections beyond this number.
+const POOL_DESCRIPTORS_AFTER: usize = 2_000;
+
 /// A lack of descriptors does not lower the limit for one address below this number.
 const PER_ADDRESS_MIN: usize = 1_000;
 
@@ -77,6 +83,8 @@ pub(crate) struct ConnectionLimits {
     pub(crate) admission: Arc<Admission>,
     /// Descriptors that neither log files nor these connections can need.
     pub(crate) spare_descriptors: usize,
+    /// Descriptors for further connections to the HTTP API, which its callers keep open.
+    pub(crate) pool_descriptors: usize,
     /// Connections before the end of their handshake.
     pub(crate) handshakes: Arc<ConnectionSlots>,
     pub(crate) memory: ConnectionMemory,
@@ -94,6 +102,8 @@ impl ConnectionLimits {
         let bytes = |size: ByteSize| usize::try_from(size.bytes()).unwrap_or(usize::MAX);
         let count = |number: u32| usize::try_from(number).unwrap_or(usize::MAX);
         let possible = connections_for(descriptors_max, log_files_max);
+        let pool_descriptors = pool_descriptors(possible);
+        let possible = possible - pool_descriptors;
         let connections_max = count(settings.connections_max).min(possible);
         Self {
             frame_bytes_max: bytes(settings.frame_bytes_max),
@@ -107,6 +117,7 @@ impl ConnectionLimits {
             request_elements_max: count(settings.request_elements_max),
             admission: Admission::new(connections_max, per_address(settings, connections_max)),
             spare_descriptors: possible - connections_max,
+            pool_descriptors,
             handshakes: ConnectionSlots::new(count(settings.handshakes_max)),
             memory: ConnectionMemory::new(
                 bytes(settings.request_memory_bytes_max),
@@ -130,6 +141,7 @@ impl ConnectionLimits {
             request_elements_max: ELEMENTS_MAX,
             admission: Admission::new(BROKERS_MAX, BROKERS_MAX),
             spare_descriptors: 0,
+            pool_descriptors: 0,
             handshakes: ConnectionSlots::new(BROKER_HANDSHAKES_MAX),
             memory: ConnectionMemory::new(BROKER_MEMORY_BYTES, BROKER_MEMORY_BYTES, metrics),
         }
@@ -147,6 +159,11 @@ fn connections_for(descriptors_max: u64, log_files_max: usize) -> usize {
     let log_files = u64::try_from(log_files_max).unwrap_or(u64::MAX);
     let left = descriptors_max.saturating_sub(log_files).saturating_sub(OTHER_DESCRIPTORS);
     usize::try_from(left).unwrap_or(usize::MAX).max(1)
+}
+
+/// The share of the HTTP API in the descriptors for `connections`.
+fn pool_descriptors(connections: usize) -> usize {
+    (connections.saturating_sub(POOL_DESCRIPTORS_AFTER) / 8).min(POOL_DESCRIPTORS_MAX)
 }
 
 /// The limit for one address. If the settings leave room for other addresses, but the descriptors
@@ -169,6 +186,11 @@ mod tests {
         let settings = Settings::default();
         let limits = [10_000, 5_000, 1_100].map(|possible| per_address(&settings, possible));
         assert_eq!(limits, [8_000, 4_000, 1_000]);
+    }
+
+    #[test]
+    fn http_pools_get_descriptors_unless_they_are_scarce() {
+        assert_eq!([1, 464, 4_960, 9_840].map(pool_descriptors), [0, 0, 370, 448]);
     }
 
     #[test]
