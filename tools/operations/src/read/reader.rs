@@ -22,6 +22,11 @@ use crate::{Failure, FailureKind, Reservation, values};
 /// The wait for the ends of the logs, for a reader that can begin without them.
 const ENDS_WAIT_MAX: Duration = Duration::from_secs(1);
 
+/// What a page fetches from a partition at a time, for each of its records and at least. Larger
+/// records take more fetches, and a broker always sends whole batches.
+const PAGE_BYTES_PER_RECORD: usize = 1024;
+const PAGE_BYTES_MIN: usize = 16 * 1024;
+
 /// Returns the records of a [`ReadRequest`], in order for each partition.
 #[derive(Debug)]
 pub struct RangeReader {
@@ -105,10 +110,13 @@ impl RangeReader {
                 later.start_at(first.offsets.end);
             }
             let has_later = later.iter().any(|range| !range.offsets.is_empty());
+            let bytes = PAGE_BYTES_PER_RECORD.saturating_mul(count as usize).max(PAGE_BYTES_MIN);
+            let bytes = request.prefetch_bytes_max.map_or(bytes, |max| max.min(bytes));
+            let first = request.builder(client).partition_bytes_max(bytes).ranges(&page);
             Ok(Self {
                 backlog: VecDeque::new(),
                 memory: None,
-                rest: Rest::Consumer(Box::new(consumer(client, request, &page).await?)),
+                rest: Rest::Consumer(Box::new(first.build().await?)),
                 gaps,
                 followed: BTreeMap::new(),
                 continuation: has_later.then(|| request.builder(client).ranges(&later)),

@@ -143,6 +143,18 @@ fn changed_topic_applies_to_the_next_request() {
 }
 
 #[test]
+fn small_page_fetches_few_records() {
+    let api = Api::start(1);
+    for _ in 0..40 {
+        api.publish("", BYTES, [b'x'; 4000]).good();
+    }
+    assert_eq!(api.values("count=2").len(), 2);
+    let fetched = api.broker.metrics().sum("thalweg_fetched_records_total", "events");
+    assert!((2.0..20.0).contains(&fetched), "{fetched} records were fetched");
+    assert_eq!(api.values("count=30").len(), 30);
+}
+
+#[test]
 fn page_reads_on_behind_offsets_without_records() {
     let api = Api::start(1);
     for value in ["a", "b", "c", "d"] {
