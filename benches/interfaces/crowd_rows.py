@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
-from statistics import mean
 
 from calls import create, produce, produce_request, topic
 from costs import (
@@ -22,14 +21,12 @@ from costs import (
 from group_calls import commit
 from inputs import Inputs
 from processes import Broker, idle_percents, single_broker
-from rounds import IDLE_SECONDS, ROUNDS, Failure, report, shrunk, wait_for
+from rounds import ROUNDS, Failure, report, shrunk, wait_for
 from wire import batch
 
 RECORDS_PER_TOPIC = 20
 # A broker that uses less of a core has written its new topics back.
 QUIET_PERCENT = 3
-# Twice the longest pause between two samples of the console.
-WATCHED_SECONDS = 48
 
 
 def report_requests(broker: Broker, name: str, command: Command) -> bytes:
@@ -94,11 +91,6 @@ def find(inputs: Inputs) -> None:
         )
 
 
-def percent_after_visit(broker: Broker) -> float:
-    call_in_turn(broker, [Call("/")])
-    return idle_percents([broker])[0]
-
-
 def sampler(inputs: Inputs) -> None:
     count = shrunk(inputs.groups)
     with crowd(count) as broker:
@@ -109,8 +101,7 @@ def sampler(inputs: Inputs) -> None:
         for _ in range(ROUNDS):
             call_in_turn(broker, [Call("/")])
             before = broker.metric(REQUESTS)
-            visits = max(1, shrunk(WATCHED_SECONDS) // IDLE_SECONDS)
-            visited = mean(percent_after_visit(broker) for _ in range(visits))
+            [visited] = idle_percents([broker])
             if broker.metric(REQUESTS) == before:
                 raise Failure("the console has taken no sample")
             name = f"the console among {count:,} topics and groups: percent of a core"

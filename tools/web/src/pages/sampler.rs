@@ -6,7 +6,7 @@
 //! or until the end of its last session. Without logins, the only sampler always runs.
 //!
 //! A *sampling round* polls the brokers, and publishes a `Snapshot`. A sampler runs a round every 2
-//! seconds while a page is open, and up to every 24 with thousands of partitions. Otherwise it
+//! seconds while a page is open, and up to every 8 with thousands of partitions. Otherwise it
 //! pauses 3 seconds for each broker, but at least 10, plus 20 ms for each partition and 20 times
 //! the duration of the last round. It then also leaves out the groups without members, if there are
 //! many.
@@ -32,8 +32,8 @@ use crate::web::Web;
 /// The pause between rounds while somebody has a page open, which is assumed for
 /// `WATCHED_AFTER_VISIT` after each request.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
-const PAUSE_MAX: Duration = Duration::from_secs(24);
-const PAUSE_PER_PARTITION: Duration = Duration::from_millis(4);
+const PAUSE_MAX: Duration = Duration::from_secs(8);
+const PAUSE_PER_PARTITION: Duration = Duration::from_millis(1);
 const WATCHED_AFTER_VISIT: Duration = Duration::from_secs(30);
 
 /// The pause at other times. It grows with the cost of a round, which keeps an idle broker idle.
