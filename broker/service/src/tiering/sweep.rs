@@ -75,7 +75,7 @@ pub enum SweepScope {
     All,
     /// The partitions whose orders wait for the store. Such a sweep needs no delay.
     Orders,
-    /// A topic that is purged or no longer tiered, also without the delay.
+    /// A topic whose old objects an erasure waits for, also without the delay.
     Topic(TopicId),
 }
 

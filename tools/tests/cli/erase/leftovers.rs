@@ -3,11 +3,17 @@
 
 use std::fs;
 
+use thalweg_client::admin::ErasureRange;
+use thalweg_client::{Client, Offset};
 use thalweg_harness::{Broker, until_blocking};
 use thalweg_verdicts::table::erase;
+use tokio::runtime::Runtime;
 
 use super::ErasureSite;
 use crate::cli::backup::tiered::QUICK;
+
+const TIERING_OFF: &str =
+    "--config remote.storage.enable=false --config remote.log.delete.on.disable=true";
 
 /// A broker whose store has anna's records, in the topic `orders`.
 fn with_tiered_orders() -> ErasureSite {
@@ -60,12 +66,33 @@ fn complete_waits_for_purged_namesakes() {
 #[test]
 fn complete_needs_the_store_after_the_end_of_tiering() {
     let site = with_tiered_orders();
-    let off = "--config remote.storage.enable=false --config remote.log.delete.on.disable=true";
-    site.run(&format!("topic alter orders --yes {off}")).good();
+    site.run(&format!("topic alter orders --yes {TIERING_OFF}")).good();
     site.erase("orders --key anna");
     assert_eq!((site.missing("orders"), site.traces(".")), (vec![3, 4], Vec::new()));
 
     fs::rename(site.path("store"), site.path("unmounted")).unwrap();
     let report = first_look(&site, "orders");
     assert!(report.contains("the store could not be checked"), "{report}");
+}
+
+#[test]
+fn complete_waits_for_objects_of_an_earlier_tiering() {
+    let site = with_tiered_orders();
+    site.run(&format!("topic alter orders --yes {TIERING_OFF}")).good();
+    // The command itself would have the store swept at once.
+    let runtime = Runtime::new().unwrap();
+    let builder = Client::builder().bootstrap(&site.broker.address);
+    let client = runtime.block_on(async { builder.build() }).unwrap();
+    let admin = client.admin();
+    let id = runtime.block_on(admin.describe_topic("orders")).unwrap().id;
+    let ranges = [ErasureRange::new(Offset::new(3)..Offset::new(5), None)];
+    let number = runtime.block_on(admin.erase_records("orders", id, 0, &ranges)).unwrap();
+    until_blocking("the order ends", || {
+        runtime.block_on(admin.erasures(&[id])).unwrap().iter().any(|it| it.ended >= number)
+    });
+    site.run("topic alter orders --yes --config remote.storage.enable=true").good();
+    assert!(!site.traces("store").is_empty(), "the store was swept too early");
+
+    assert_eq!(site.erase("orders --key anna")["records"], 0);
+    assert_eq!((site.missing("orders"), site.traces(".")), (vec![3, 4], Vec::new()));
 }

@@ -17,9 +17,9 @@ use thalweg_cluster::{Image, Ownership, StoreProblem};
 use thalweg_partition::{Directory, PartitionTable};
 use thalweg_protocol::native::{DescribedLeftover, LeftoverKind};
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicId, TopicPartition};
-use thalweg_storage::object::partition_folder;
+use thalweg_storage::object::{ObjectName, partition_folder};
 use thalweg_storage::{LogDir, METADATA_FILE, PartitionMetadata};
-use thalweg_tiering::{Store, StoreError};
+use thalweg_tiering::{Chain, Objects, RemoteError, Store, StoreError, is_loss_mark};
 
 use crate::api::remote::store::{in_time, objects, store_failed};
 use crate::api::{Failure, Services};
@@ -119,7 +119,7 @@ pub(in crate::api) fn name_in_folder(dir: &LogDir, folder: &Path) -> Option<Stri
     Some(PartitionMetadata::decode(&file.ok()?).ok()?.name)
 }
 
-/// One leftover for each topic that has objects although it is purged or no longer tiered.
+/// One leftover for each topic that has objects from before its purge or an end of its tiering.
 pub(super) async fn in_store(
     services: &Services,
     image: &Image,
@@ -148,7 +148,8 @@ async fn find_objects(
     image: &Image,
     topics: &[TopicId],
 ) -> Result<Vec<TopicPartition>, Failure> {
-    let store = &**objects(services)?.store();
+    let objects = objects(services)?;
+    let store = &**objects.store();
     let failed = |error| store_failed(&error);
     let folders = store.list("").await.map_err(failed)?.folders;
     let is_untiered =
@@ -160,7 +161,11 @@ async fn find_objects(
         listings.push(first_with_objects(store, topic));
     }
     let listings = stream::iter(listings).buffered(LISTINGS_AT_ONCE).boxed();
-    let found: Vec<_> = listings.try_collect().await.map_err(failed)?;
+    let mut found: Vec<_> = listings.try_collect().await.map_err(failed)?;
+    for topic in topics {
+        let earlier = first_with_earlier_objects(objects, image, *topic).await;
+        found.push(earlier.map_err(|it| Failure::new(ErrorCode::InvalidConfig, it.to_string()))?);
+    }
     // An empty listing proves nothing if the folder is not mounted.
     let owner = find_ownership(store, &|| services.metadata.image()).await.map_err(failed)?.1;
     if owner == Ownership::Missing {
@@ -183,6 +188,55 @@ async fn first_with_objects(
         }
     }
     Ok(None)
+}
+
+/// The partitions of a tiered topic in which an order may have ended while tiering was off. No
+/// search finds its records again, so no later order names them to the store.
+pub(in crate::api) fn maybe_erased_without_store(
+    image: &Image,
+    topic: TopicId,
+) -> Vec<TopicPartition> {
+    let Some(topic) = image.topic(topic).filter(|it| it.is_tiered()) else { return Vec::new() };
+    let was_erased = |topic_partition: &TopicPartition| {
+        let ended = image.erasures().ended(*topic_partition);
+        ended.last_with_records > 0 || (ended.last > 0 && !ended.with_store)
+    };
+    topic.partition_ids().filter(was_erased).collect()
+}
+
+async fn first_with_earlier_objects(
+    objects: &Objects,
+    image: &Image,
+    topic: TopicId,
+) -> Result<Option<TopicPartition>, RemoteError> {
+    let mut checks = Vec::new();
+    for topic_partition in maybe_erased_without_store(image, topic) {
+        checks.push(with_earlier_objects(objects, image, topic_partition));
+    }
+    let checks = stream::iter(checks).buffered(LISTINGS_AT_ONCE).boxed();
+    let found: Vec<_> = checks.try_collect().await?;
+    Ok(found.into_iter().flatten().next())
+}
+
+/// The partition, if it may have objects from before tiering was switched off. That begins a leader
+/// epoch, so they are of an earlier epoch than all objects of the chain.
+async fn with_earlier_objects(
+    objects: &Objects,
+    image: &Image,
+    topic_partition: TopicPartition,
+) -> Result<Option<TopicPartition>, RemoteError> {
+    let Some(entry) = image.partition(topic_partition) else { return Ok(None) };
+    let head = image.tiering().head(topic_partition);
+    let in_chain = match head.and_then(|head| Chain::of(topic_partition, &head)) {
+        Some(chain) => objects.uncached_view().all_with_holes(&chain).await?,
+        None => Vec::new(),
+    };
+    let oldest = in_chain.iter().map(|it| it.name.epoch).min().unwrap_or(entry.leader_epoch);
+    let folder = partition_folder(topic_partition);
+    let listing = objects.store().list(&folder).await.map_err(RemoteError::Store)?;
+    let files = listing.objects.iter().map(|listed| &listed.name).chain(&listing.temporary);
+    let mut names = files.filter_map(|file| ObjectName::parse(file.split('#').next()?));
+    Ok(names.any(|name| name.epoch < oldest && !is_loss_mark(&name)).then_some(topic_partition))
 }
 
 fn is_purged(image: &Image, topic: TopicId) -> bool {

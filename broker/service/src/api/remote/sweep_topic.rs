@@ -1,4 +1,5 @@
-//! Has the controller sweep a topic that is purged or no longer tiered, without the usual delay.
+//! Has the controller sweep a topic without the usual delay, if it is purged or no longer tiered,
+//! or if an erasure may have missed its store.
 //!
 //! The request only changes the time: the sweep itself decides which objects are needless.
 
@@ -7,6 +8,7 @@ use thalweg_protocol::native::{SweepTopicRequest, SweepTopicResponse};
 use thalweg_safeguards::MutexExt;
 
 use crate::api::audit::{AuditedChanges, AuditedEffect, Intent};
+use crate::api::logs::leftovers::maybe_erased_without_store;
 use crate::api::{
     Authorized, Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services,
     Started,
@@ -39,7 +41,8 @@ fn request_sweep(
     let id = request.topic;
     let topic = image.topic(id);
     let is_given_up = topic.map_or_else(|| image.was_deleted(id), |topic| !topic.is_tiered());
-    if is_given_up && image.uses_store() && services.tiering.locked().topics_to_sweep.insert(id) {
+    let is_urgent = is_given_up || !maybe_erased_without_store(&image, id).is_empty();
+    if is_urgent && image.uses_store() && services.tiering.locked().topics_to_sweep.insert(id) {
         let name = topic.map_or_else(|| image.last_name_of_deleted(id), |it| Some(&it.name));
         let resource = name.map_or(Resource::Cluster, |name| Resource::Topic(name.as_str()));
         let detail = format!("sweep the objects of the topic now (id={id})");
