@@ -40,6 +40,8 @@ pub struct Erasure<'a> {
     /// Whether that answer was asked for after the last order had ended.
     is_status_final: bool,
     asked_brokers: Started,
+    /// Why the last request to sweep a topic has failed.
+    failed_sweeps: BTreeMap<TopicId, String>,
 }
 
 #[derive(Debug, Default)]
@@ -64,6 +66,7 @@ impl<'a> Erasure<'a> {
             status: Err("the command has ended before".to_owned()),
             is_status_final: false,
             asked_brokers: Started::now(),
+            failed_sweeps: BTreeMap::new(),
         }
     }
 
@@ -102,12 +105,14 @@ impl<'a> Erasure<'a> {
     }
 
     /// Repeated with each status, because a new controller does not know the requests.
-    async fn request_sweeps(&self) {
+    async fn request_sweeps(&mut self) {
         let Ok(status) = &self.status else { return };
         for leftover in &status.leftovers {
             if let (LeftoverKind::Objects, Some((topic, _))) = (leftover.kind, leftover.partition) {
-                // After a refusal, the objects leave with the usual sweep.
-                drop(self.client.admin().sweep_topic(topic).await);
+                match self.client.admin().sweep_topic(topic).await {
+                    Ok(()) => self.failed_sweeps.remove(&topic),
+                    Err(error) => self.failed_sweeps.insert(topic, error.to_string()),
+                };
             }
         }
     }
@@ -205,9 +210,21 @@ impl<'a> Erasure<'a> {
             let name = topic.map(|it| it.name.clone()).or_else(|| leftover.former_name.clone());
             let name = name.or_else(|| leftover.partition.map(|(id, _)| id.to_string()));
             let topic = name.as_deref().unwrap_or("TOPIC");
-            verdict.add(of_leftover(leftover.broker, leftover.kind, &leftover.path, topic));
+            let failure = leftover.partition.and_then(|(id, _)| self.failed_sweeps.get(&id));
+            let place = match (leftover.kind, failure) {
+                (LeftoverKind::Objects, Some(cause)) => until_usual_sweep(&leftover.path, cause),
+                _ => leftover.path.clone(),
+            };
+            verdict.add(of_leftover(leftover.broker, leftover.kind, &place, topic));
         }
     }
+}
+
+fn until_usual_sweep(path: &str, cause: &str) -> String {
+    format!(
+        "{path} (for up to twice tiering.sweep_delay_ms, because the request for an earlier sweep \
+         has failed: {cause})"
+    )
 }
 
 fn awaited_copies(order: &OpenErasure) -> Option<String> {
