@@ -2,7 +2,7 @@
 //!
 //! | request | accepted if | effect |
 //! |---|---|---|
-//! | order | the leader epoch is current; the topic is neither protected nor internal, and no merge holds it | adds the ranges and the offsets below the log start, and raises the number, unless the request only repeats the open or the last order |
+//! | order | the leader epoch is current; the topic is not internal, and no merge holds it; a protected topic takes no ranges | adds the ranges and the offsets below the log start, and raises the number, unless the request only repeats the open or the last order |
 //! | confirm | the number and the partition epoch are current | records the copy; the last copy ends the order |
 //!
 //! Nothing revokes an order, so a replica carries it out whatever the settings have become.
@@ -132,7 +132,10 @@ fn check_topic(
     if topic.internal {
         return Err(Refusal::Internal { name, action: "erased from" });
     }
-    check_unprotected(topic, "erasing its records")?;
+    // Without ranges, an order removes only the bytes of records that nobody can read.
+    if !asked.ranges.is_empty() {
+        check_unprotected(topic, "erasing its records")?;
+    }
     if image.hold_of(topic.id).is_some() {
         let reason = "a merge is about to replace the topic; repeat the erasure afterwards";
         return Err(Refusal::Erasure { name, reason });

@@ -11,7 +11,7 @@ use thalweg_client::{
     Admin, Client, DescribedPartition, DescribedTopic, ErrorCode, Offset, PartitionIndex,
     TimestampMs, TopicId,
 };
-use thalweg_config::{TopicConfig, TopicOverrides};
+use thalweg_config::{TopicConfig, TopicOverrides, is_protected};
 use thalweg_protocol::native::ERASED_RANGES_MAX;
 use thalweg_units::timestamp;
 use thalweg_verdicts::Verdict;
@@ -142,6 +142,12 @@ impl ErasurePlan {
         } else {
             None
         };
+        let refusal = if breaks_protection(described, &partitions) {
+            let cause = "it is protected; first set deletion.protection=false";
+            Some((ErrorCode::TopicProtected, cause.to_owned()))
+        } else {
+            refusal(admin, described, &partitions).await
+        };
         let facts = TopicFacts {
             name: described.name.clone(),
             records,
@@ -158,7 +164,7 @@ impl ErasurePlan {
             is_tiered: config.remote_storage_enable,
             has_no_schemas: request.has_no_schemas,
             search: found.summary,
-            refusal: refusal(admin, described, &partitions).await,
+            refusal,
         };
         if facts.is_untouched() {
             partitions.clear();
@@ -204,13 +210,16 @@ impl ErasurePlan {
         planned
     }
 
-    /// False if a topic was replaced, or its compaction was switched on or off. New records change
-    /// nothing, so a plan stays current while applications write.
+    /// False if a topic was replaced, its compaction was switched on or off, or its keys are now
+    /// protected. New records change nothing, so a plan stays current while applications write.
     pub async fn is_current(&self, admin: &Admin) -> Result<bool, Failure> {
         for topic in self.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
             let described = admin.describe_topic_metadata(&topic.name).await?;
             let is_compacted = config_of(&described).cleanup_policy.compacts();
-            if described.id != topic.id || is_compacted != topic.is_compacted {
+            if described.id != topic.id
+                || is_compacted != topic.is_compacted
+                || breaks_protection(&described, &topic.partitions)
+            {
                 return Ok(false);
             }
         }
@@ -293,8 +302,17 @@ impl PlannedPartition {
 /// The defaults stand in for settings that the user may not read. The brokers refuse ranges in a
 /// compacted topic.
 fn config_of(topic: &DescribedTopic) -> TopicConfig {
-    let settings = topic.configs.iter().map(|it| (it.key.clone(), it.value.clone())).collect();
-    TopicConfig::resolve(&TopicOverrides::default(), &settings)
+    TopicConfig::resolve(&TopicOverrides::default(), &settings_of(topic))
+}
+
+fn settings_of(topic: &DescribedTopic) -> BTreeMap<String, String> {
+    topic.configs.iter().map(|it| (it.key.clone(), it.value.clone())).collect()
+}
+
+/// Whether a protected topic would get tombstones, or a compaction of all its records. The brokers
+/// refuse only ranges there.
+fn breaks_protection(topic: &DescribedTopic, partitions: &[PlannedPartition]) -> bool {
+    partitions.iter().any(|it| it.hits_end != Offset::ZERO) && is_protected(&settings_of(topic))
 }
 
 fn offsets_of(partition: &DescribedPartition) -> u64 {

@@ -182,14 +182,24 @@ fn bytes_of_deleted_records_are_erased_too() {
 }
 
 #[test]
-fn protected_topic_with_deleted_records_is_incomplete() {
+fn protected_topic_loses_only_its_deleted_records() {
     let site = ErasureSite::start();
     site.create("orders", "");
     site.run("topic delete-records orders --before 5 --yes").good();
     site.run("topic alter orders --yes --config deletion.protection=true").good();
-    let ran = site.run("erase orders --key anna --yes --output json");
-    assert_codes(&ran.failed(1, &["not complete"]).json(), &[erase::UNTOUCHED]);
     assert!(!site.traces("data").is_empty());
+    assert_codes(&site.erase("orders --key anna"), &[]);
+    assert_eq!((site.missing("orders"), site.traces("data")), (vec![0, 1, 2, 3, 4], Vec::new()));
+}
+
+#[test]
+fn protected_compacted_topic_refuses_only_its_own_keys() {
+    let site = ErasureSite::start();
+    site.create("profiles", "-c cleanup.policy=compact -c deletion.protection=true");
+    assert_codes(&site.erase("profiles --key nobody"), &[]);
+    let refused = site.run("erase profiles --key anna --yes --output json");
+    assert_eq!(refused.failed(1, &["nothing was erased"]).refusal_codes(), [erase::REFUSED.name]);
+    assert!(site.missing("profiles").is_empty());
 }
 
 #[test]

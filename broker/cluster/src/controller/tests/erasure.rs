@@ -144,7 +144,8 @@ fn settings_refuse_an_order() {
         ("retention.ms", "1000"),
     ];
     let mut cluster = ControllerCluster::with_partition(&protected);
-    assert_eq!(cluster.erase(0), Err(ErrorCode::TopicProtected));
+    assert_eq!(cluster.erase(1), Err(ErrorCode::TopicProtected));
+    cluster.erase(0).unwrap();
     let mut cluster = ControllerCluster::with_partition(&[("cleanup.policy", "compact")]);
     assert_eq!(cluster.erase(1), Err(ErrorCode::InvalidRequest));
     cluster.erase(0).unwrap();
