@@ -214,7 +214,7 @@ impl Admin {
         })
     }
 
-    /// Has the objects of a topic deleted soon, if it is deleted for good or no longer tiered. It
+    /// Has the objects of a topic deleted soon, if they are a leftover of an erasure. It
     /// needs the right to delete the topic. A new controller does not know of the request.
     pub async fn sweep_topic(&self, topic: TopicId) -> Result<(), AdminError> {
         let request = SweepTopicRequest { topic };

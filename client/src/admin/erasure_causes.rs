@@ -82,7 +82,7 @@ pub enum LeftoverKind {
     FormerReplica,
     /// The journal's frames of a replica that has left this broker, until they are overwritten.
     Journal,
-    /// The objects of a topic that is deleted for good or no longer tiered, until the sweep.
+    /// The objects from before a topic's purge or an end of its tiering, until the sweep.
     Objects,
     /// A store that cannot be listed.
     UnreadableStore,

@@ -18,7 +18,7 @@ message! {
     /// order at most: a further request adds its ranges, and raises the order's number. Without
     /// ranges, it changes nothing if the last order has had the same log start and leader epoch.
     ///
-    /// A range that ends above the high watermark is `OffsetOutOfRange`, and a protected topic is
+    /// A range is `OffsetOutOfRange` if it ends above the high watermark, and in a protected topic
     /// `TopicProtected`. `InvalidRequest` refuses more than 10,000 ranges, internal topics, ranges
     /// in a compacted log, and a topic that a merge holds. `TooManyErasures` means that the open
     /// orders of the cluster would have more than 100,000 ranges.
@@ -132,7 +132,8 @@ message! {
     }
 
     /// Has the objects of a topic deleted without `tiering.sweep_delay_ms`, if the topic is deleted
-    /// for good or no longer tiered. Any other topic stays as it is.
+    /// for good or no longer tiered, or if an erasure may have missed its store. Any other topic
+    /// stays as it is.
     ///
     /// Send it to the controller, which forgets it at a restart. It needs the right to delete the
     /// topic by its last name, or that on the cluster if the name is no longer known.
@@ -204,7 +205,7 @@ enumeration! {
         4 => FormerReplica,
         /// The journal's frames of a replica that has left this broker, until they are overwritten.
         5 => Journal,
-        /// The objects of a topic that is deleted for good or no longer tiered, until the sweep.
+        /// The objects from before a topic's purge or an end of its tiering, until the sweep.
         6 => Objects,
         /// A store that cannot be listed.
         7 => UnreadableStore,

@@ -83,8 +83,8 @@ codes! {
     OLD_FILES = "old-files", Unknown, Report,
         "broker {broker} has yet to delete {subjects}", "; the same command checks again";
 
-    /// The topic is purged, or no longer tiered. The command has the objects swept at once, if the
-    /// user may delete the topic.
+    /// The topic is purged, or its tiering was switched off. The command has the objects swept at
+    /// once, if the user may delete the topic.
     OLD_OBJECTS = "old-objects", Unknown, Report,
         "the store still has objects of topic {topic}, in {subjects}",
         "; the same command waits for their sweep again, and `thalweg remote status` shows what \
@@ -95,7 +95,7 @@ codes! {
         "topic {topic} was compacted before, so the followers of {subjects} may have older values",
         "; set cleanup.policy=compact again and erase by key, or leave the topic out";
 
-    /// No readable record matches, but the bytes of deleted and replaced records may.
+    /// The topic is compacted, and only tombstones match. Its followers may have older values.
     UNTOUCHED = "untouched", Unknown, Report,
         "topic {topic} is protected, so only its readable records were checked",
         "; lift its deletion.protection and repeat the command, or leave the topic out";
