@@ -20,7 +20,7 @@ use thalweg_protocol::native::{DescribedPartition, ERASED_RANGES_MAX};
 use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Finding, Subject};
 
-use super::plan::{PlannedPartition, PlannedTopic};
+use super::plan::{PROTECTED, PlannedPartition, PlannedTopic, breaks_protection};
 use super::verdict::partition_subject;
 
 /// The runs of compaction that a replica gets without any progress. The first may begin before a
@@ -188,13 +188,16 @@ async fn write_tombstones(
     Ok(())
 }
 
-/// The partition as it is now: a move may have added a replica.
+/// The partition as it is now: a move may have added a replica, or its topic may be protected.
 async fn describe(
     admin: &Admin,
     topic: &PlannedTopic,
     planned: &PlannedPartition,
 ) -> Result<DescribedPartition, StageError> {
     let described = admin.describe_topic_metadata(&topic.name).await?;
+    if breaks_protection(&described, std::slice::from_ref(planned)) {
+        return Err(StageError::Refused(PROTECTED.to_owned()));
+    }
     let described = described.partitions.into_iter().find(|it| it.partition == planned.partition);
     described.ok_or_else(|| StageError::Refused("it is gone".to_owned()))
 }

@@ -30,6 +30,8 @@ use crate::{Failure, Fingerprint, Preview};
 /// The partitions whose requests run at a time.
 pub(super) const PARTITIONS_AT_ONCE: usize = 16;
 
+pub(super) const PROTECTED: &str = "it is protected; first set deletion.protection=false";
+
 /// The records that an erasure removes. Records that arrive later are not among them.
 #[derive(Clone, Debug)]
 pub struct ErasurePlan {
@@ -143,8 +145,7 @@ impl ErasurePlan {
             None
         };
         let refusal = if breaks_protection(described, &partitions) {
-            let cause = "it is protected; first set deletion.protection=false";
-            Some((ErrorCode::TopicProtected, cause.to_owned()))
+            Some((ErrorCode::TopicProtected, PROTECTED.to_owned()))
         } else {
             refusal(admin, described, &partitions).await
         };
@@ -311,7 +312,7 @@ fn settings_of(topic: &DescribedTopic) -> BTreeMap<String, String> {
 
 /// Whether a protected topic would get tombstones, or a compaction of all its records. The brokers
 /// refuse only ranges there.
-fn breaks_protection(topic: &DescribedTopic, partitions: &[PlannedPartition]) -> bool {
+pub(super) fn breaks_protection(topic: &DescribedTopic, partitions: &[PlannedPartition]) -> bool {
     partitions.iter().any(|it| it.hits_end != Offset::ZERO) && is_protected(&settings_of(topic))
 }
 
