@@ -6,13 +6,13 @@ use crate::code::codes;
 
 pub const SKIP_DAMAGED: &str = "--skip-damaged";
 
-const NEW_HISTORY: &str = "; export it to another place, or keep the table's rows and continue with \
-     `--new-history --from POSITION`";
+const NEW_HISTORY: &str = "; export it to another place, or keep the table's rows and continue \
+     with `--new-history --from POSITION`";
 
 codes! {
     /// The topic was deleted and created again, or this is another cluster. The export continues by
-    /// itself if the table's last record of every partition is in the topic, as in a mirror or after
-    /// a restore.
+    /// itself if the table's last record of every partition is in the topic, as in a mirror or
+    /// after a restore.
     OTHER_TOPIC = "other-topic", Unknown, Refuse,
         "topic {subjects} is not the topic from which its table was written", NEW_HISTORY,
         hint: "if the earlier topic is in the trash, `thalweg trash restore` brings it back";

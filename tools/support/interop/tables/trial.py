@@ -14,6 +14,7 @@ from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack
+from datetime import UTC, datetime
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -28,6 +29,15 @@ from writer import CHANGES, KINDS, PARTITIONS, Place, Topic, Writer
 PLACE, THALWEG, EXPORTER, WORK, RESULTS, SEED, ROUNDS, *JAVA = sys.argv[1:]
 TOPICS = [it.name for it in FORMATS]
 INTERVAL_SECONDS = 0.3
+# From scripts/seaweedfs.sh. A broker would take these variables for settings.
+STORE = [
+    os.environ.pop(f"THALWEG_TEST_S3_{it}", "") for it in ("URL", "ENDPOINT", "CREDENTIALS_FILE")
+]
+
+
+def log(event: str) -> None:
+    with Path(RESULTS, "trial.txt").open("a") as file:
+        print(datetime.now(UTC).isoformat(), event, file=file)
 
 
 def answers(url: str) -> bool:
@@ -66,6 +76,7 @@ class Trial:
         return program
 
     def until(self, description: str, condition: Callable[[], bool]) -> None:
+        log(f"waiting until {description}")
         deadline = time.monotonic() + TIMEOUT_SECONDS
         while True:
             for program in self.programs:
@@ -99,9 +110,7 @@ class Trial:
             self.catalog = self.start("catalog", [*JAVA, "ForeignCatalog", address, WORK])
             self.until("the catalog answers", lambda: answers(f"http://{address}/v1/config"))
             return Lake(catalog=f"http://{address}"), ["--catalog", f"http://{address}"]
-        url, endpoint, keys_file = (
-            os.environ[f"THALWEG_TEST_S3_{it}"] for it in ("URL", "ENDPOINT", "CREDENTIALS_FILE")
-        )
+        url, endpoint, keys_file = STORE
         keys = dict(line.split("=") for line in Path(keys_file).read_text().split())
         store = {
             "client.region": "us-east-1",
@@ -229,10 +238,12 @@ class Trial:
                 with self.writer.lock:
                     for topic in self.writer.topics:
                         topic.change(changes[step])
+            log(fault.__name__)
             fault()
             self.faults[fault.__name__] += 1
             self.await_new_rows()
-            self.readings += [(it, self.duckdb.places(it.name)) for it in self.writer.topics]
+            topic = self.writer.topics[step % len(TOPICS)]
+            self.readings.append((topic, self.duckdb.places(topic.name)))
             if self.catalog and step == len(faults) // 2:
                 self.merge_as_owner(self.catalog)
         absent = [it.__name__ for it in kinds if not self.faults[it.__name__]]
@@ -243,13 +254,15 @@ class Trial:
     def read_tables(self) -> int:
         """Returns the number of merges."""
         catalog = self.lake.catalog or f"http://{self.served_catalogs[0]}"
+        log("reading with Java")
         java_rows = readers.java_rows(JAVA, catalog, self.lake, TOPICS)
         merges = 0
         for topic in self.writer.topics:
+            log(f"reading {topic.name}")
             table = readers.pyiceberg_table(self.lake, topic.name)
             checks.check_columns(topic, table)
             checks.check_rows("Java", topic, java_rows[topic.name])
-            checks.check_rows("pyiceberg", topic, readers.python_values(table.scan().to_arrow()))
+            checks.check_pyiceberg_rows(topic, table)
             checks.check_rows("DuckDB", topic, self.duckdb.rows(self.duckdb.table(topic.name)))
             checks.check_filters(self.duckdb, topic, self.random)
             count = checks.count_merges(table)
