@@ -36,8 +36,8 @@ use crate::server::capacity::connection_slots::{ConnectionSlot, ConnectionSlots,
 use crate::server::closed::Closed;
 use crate::server::tls::{Channel, TlsAcceptor};
 
-/// Connections at once. One more evicts another.
-const CONNECTIONS_MAX: usize = 64;
+/// The slots that every port has, however few descriptors there are.
+const SLOTS_MIN: usize = 64;
 
 /// The pause after a failed accept, for example without free descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
@@ -53,14 +53,23 @@ pub(super) struct Guarded {
 }
 
 impl Guarded {
-    /// Closes connections on which no byte moves for `idle_max`.
-    pub(super) fn new(listener: PortListener, tls: TlsAcceptor, idle_max: Duration) -> Self {
-        let slots = ConnectionSlots::new(CONNECTIONS_MAX);
+    /// Closes connections on which no byte moves for `idle_max`. Each of the `pool_descriptors`
+    /// adds a slot.
+    pub(super) fn new(
+        listener: PortListener,
+        tls: TlsAcceptor,
+        idle_max: Duration,
+        pool_descriptors: usize,
+    ) -> Self {
+        let slots = ConnectionSlots::new(SLOTS_MIN + pool_descriptors);
         let clock = SystemClock::new();
         Self { listener, tls, slots, idle_max, clock, log_limiter: Arc::default() }
     }
 
-    fn watch(&self, socket: TcpStream, address: SocketAddr) -> Watched {
+    pub(super) fn watch(&self, socket: TcpStream, address: SocketAddr) -> Watched {
+        // With Nagle's algorithm, the end of a streamed response waits 40 ms for the client's
+        // delayed acknowledgement. A socket that refuses the option is closed already.
+        drop(socket.set_nodelay(true));
         let slot = Arc::new(self.slots.occupy(address.ip()));
         let tls = self.tls.clone();
         let clock = self.clock;

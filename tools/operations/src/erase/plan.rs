@@ -11,7 +11,7 @@ use thalweg_client::{
     Admin, Client, DescribedPartition, DescribedTopic, ErrorCode, Offset, PartitionIndex,
     TimestampMs, TopicId,
 };
-use thalweg_config::{TopicConfig, TopicOverrides};
+use thalweg_config::{TopicConfig, TopicOverrides, is_protected};
 use thalweg_protocol::native::ERASED_RANGES_MAX;
 use thalweg_units::timestamp;
 use thalweg_verdicts::Verdict;
@@ -23,11 +23,14 @@ use super::request::{ChosenRecords, ErasureRequest, PositionRange};
 use super::verdict::{self, LARGE_SHARE_DIVISOR, TopicFacts};
 use crate::clock::wall_clock;
 use crate::find::FindProgress;
+use crate::topics::ChosenTopics;
 use crate::values::count;
 use crate::{Failure, Fingerprint, Preview};
 
 /// The partitions whose requests run at a time.
 pub(super) const PARTITIONS_AT_ONCE: usize = 16;
+
+pub(super) const PROTECTED: &str = "it is protected; first set deletion.protection=false";
 
 /// The records that an erasure removes. Records that arrive later are not among them.
 #[derive(Clone, Debug)]
@@ -35,6 +38,8 @@ pub struct ErasurePlan {
     pub(super) cluster: ClusterId,
     /// The time at which the search began.
     pub(super) searched_at: TimestampMs,
+    /// It also chooses among the topics that are deleted.
+    pub(super) chosen: ChosenTopics,
     pub(super) topics: Vec<PlannedTopic>,
     /// The refusals, the gaps of the search, and the copies outside of these topics.
     pub verdict: Verdict,
@@ -85,11 +90,13 @@ impl ErasurePlan {
             let mut plan = Self {
                 cluster: admin.cluster_id().await?,
                 searched_at: wall_clock(),
+                chosen: request.topics.clone(),
                 topics: Vec::new(),
                 verdict: Verdict::default(),
                 hints: Vec::new(),
             };
-            let names = request.topics.names(&admin).await?;
+            let trash = elsewhere::in_trash(&admin, &request.topics).await;
+            let names = elsewhere::live_names(&admin, &request.topics).await?;
             for name in &names {
                 let found = match &request.records {
                     ChosenRecords::Matching(conditions) => {
@@ -110,7 +117,7 @@ impl ErasurePlan {
             if plan.records() > 0 {
                 plan.hints.clear();
             }
-            plan.verdict.extend(elsewhere::find(&admin, &request.topics, &names).await);
+            plan.verdict.extend(elsewhere::find(&admin, &request.topics, &names, trash).await);
             Ok(plan)
         })
     }
@@ -137,6 +144,11 @@ impl ErasurePlan {
         } else {
             None
         };
+        let refusal = if breaks_protection(described, &partitions) {
+            Some((ErrorCode::TopicProtected, PROTECTED.to_owned()))
+        } else {
+            refusal(admin, described, &partitions).await
+        };
         let facts = TopicFacts {
             name: described.name.clone(),
             records,
@@ -153,7 +165,7 @@ impl ErasurePlan {
             is_tiered: config.remote_storage_enable,
             has_no_schemas: request.has_no_schemas,
             search: found.summary,
-            refusal: refusal(admin, described, &partitions).await,
+            refusal,
         };
         if facts.is_untouched() {
             partitions.clear();
@@ -199,13 +211,16 @@ impl ErasurePlan {
         planned
     }
 
-    /// False if a topic was replaced, or its compaction was switched on or off. New records change
-    /// nothing, so a plan stays current while applications write.
+    /// False if a topic was replaced, its compaction was switched on or off, or its keys are now
+    /// protected. New records change nothing, so a plan stays current while applications write.
     pub async fn is_current(&self, admin: &Admin) -> Result<bool, Failure> {
         for topic in self.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
             let described = admin.describe_topic_metadata(&topic.name).await?;
             let is_compacted = config_of(&described).cleanup_policy.compacts();
-            if described.id != topic.id || is_compacted != topic.is_compacted {
+            if described.id != topic.id
+                || is_compacted != topic.is_compacted
+                || breaks_protection(&described, &topic.partitions)
+            {
                 return Ok(false);
             }
         }
@@ -288,8 +303,17 @@ impl PlannedPartition {
 /// The defaults stand in for settings that the user may not read. The brokers refuse ranges in a
 /// compacted topic.
 fn config_of(topic: &DescribedTopic) -> TopicConfig {
-    let settings = topic.configs.iter().map(|it| (it.key.clone(), it.value.clone())).collect();
-    TopicConfig::resolve(&TopicOverrides::default(), &settings)
+    TopicConfig::resolve(&TopicOverrides::default(), &settings_of(topic))
+}
+
+fn settings_of(topic: &DescribedTopic) -> BTreeMap<String, String> {
+    topic.configs.iter().map(|it| (it.key.clone(), it.value.clone())).collect()
+}
+
+/// Whether a protected topic would get tombstones, or a compaction of all its records. The brokers
+/// refuse only ranges there.
+pub(super) fn breaks_protection(topic: &DescribedTopic, partitions: &[PlannedPartition]) -> bool {
+    partitions.iter().any(|it| it.hits_end != Offset::ZERO) && is_protected(&settings_of(topic))
 }
 
 fn offsets_of(partition: &DescribedPartition) -> u64 {

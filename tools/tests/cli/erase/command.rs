@@ -138,7 +138,7 @@ fn compaction_that_is_held_back_is_incomplete() {
 fn absent_key_does_not_wait_for_young_records() {
     let site = ErasureSite::start();
     site.create("profiles", "-c cleanup.policy=compact -c min.compaction.lag.ms=1h");
-    assert_codes(&site.erase("profiles --key nobody"), &[erase::UNTOUCHED]);
+    assert_codes(&site.erase("profiles --key nobody"), &[]);
     assert!(site.missing("profiles").is_empty());
 }
 
@@ -182,6 +182,27 @@ fn bytes_of_deleted_records_are_erased_too() {
 }
 
 #[test]
+fn protected_topic_loses_only_its_deleted_records() {
+    let site = ErasureSite::start();
+    site.create("orders", "");
+    site.run("topic delete-records orders --before 5 --yes").good();
+    site.run("topic alter orders --yes --config deletion.protection=true").good();
+    assert!(!site.traces("data").is_empty());
+    assert_codes(&site.erase("orders --key anna"), &[]);
+    assert_eq!((site.missing("orders"), site.traces("data")), (vec![0, 1, 2, 3, 4], Vec::new()));
+}
+
+#[test]
+fn protected_compacted_topic_refuses_only_its_own_keys() {
+    let site = ErasureSite::start();
+    site.create("profiles", "-c cleanup.policy=compact -c deletion.protection=true");
+    assert_codes(&site.erase("profiles --key nobody"), &[]);
+    let refused = site.run("erase profiles --key anna --yes --output json");
+    assert_eq!(refused.failed(1, &["nothing was erased"]).refusal_codes(), [erase::REFUSED.name]);
+    assert!(site.missing("profiles").is_empty());
+}
+
+#[test]
 fn report_names_dead_letters_and_the_trash() {
     let site = ErasureSite::start();
     site.create("mails", "");
@@ -194,7 +215,7 @@ fn report_names_dead_letters_and_the_trash() {
 
     site.run("trash purge mails --yes").good();
     assert_codes(&site.erase("--pattern mails.* --key anna"), &[]);
-    until_blocking("the purged topic is gone", || site.traces("data").is_empty());
+    assert!(site.traces("data").is_empty(), "the purged topic has left records");
 }
 
 #[test]
