@@ -45,7 +45,8 @@ enum ExportCommand {
     Status(Box<StatusArgs>),
     /// Compare the rows of tables with their topics
     ///
-    /// The exit code is 1 if a row is missing, repeated, extra or changed.
+    /// The exit code is 1 if a row is missing, repeated, extra or changed. The gaps that a table
+    /// lists are shown, but are no difference.
     Verify(Box<VerifyArgs>),
     /// Write the records of a topic to one Parquet file
     File(Box<FileArgs>),

@@ -14,10 +14,12 @@ use thalweg_operations::erase::PositionRange;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::find::{self, FindRequest, Finder, RecordMatcher, SearchKey};
 use thalweg_operations::values::{self, count, printable, shell_word};
+use thalweg_registry_client::Decoder;
 
 use crate::destination::DestinationArgs;
 use crate::maintenance::{RowAddress, RowCondition, RowEraser};
 use crate::positions::Positions;
+use crate::registry::{OFF, registry_name};
 use crate::run::catch_up;
 use crate::table::{Table, Tables};
 
@@ -38,7 +40,7 @@ pub(crate) struct EraseArgs {
     #[arg(value_name = "POSITION", group = "condition", conflicts_with_all = ["key", "key_base64", "keys_file", "key_contains", "header"])]
     positions: Vec<PositionRange>,
 
-    /// The history of those positions (default: the table's current history)
+    /// The history of those positions; needed once the table has had a new history
     #[arg(long, value_name = "NUMBER", requires = "positions", conflicts_with_all = ["key", "key_base64", "keys_file", "key_contains", "header"], value_parser = clap::value_parser!(i32).range(0..))]
     history: Option<i32>,
 
@@ -96,14 +98,27 @@ impl EraseArgs {
         let request = self.request(client)?;
         let tables = self.destination.open()?;
         let mut table = self.open(&tables).await?;
-        let current_history = Positions::of(&table)?.history;
-        let history = self.history.unwrap_or(current_history);
+        let stored = Positions::of(&table)?;
+        if stored.history > 0 && self.history.is_none() && !self.positions.is_empty() {
+            return Err(Failure::usage(
+                "the table has several histories, so positions need --history",
+            )
+            .with_hint("the column `_record.history` has the history of each row"));
+        }
+        let history = self.history.unwrap_or(stored.history);
+        let mut loss = None;
         if !self.dry_run && !self.without_topic {
-            if history == current_history {
+            if history == stored.history {
                 self.check_topic(client, &request).await?;
             }
-            let exported = catch_up(client, &tables, request.decoder.clone(), &self.topic).await;
-            exported.map_err(topic_failure)?;
+            // The options choose the registry for keys, and must not change how rows are written.
+            let (decoder, registry) = match stored.schema_registry.as_deref() {
+                None => (Decoder::of_cluster(client.admin()), None),
+                Some(OFF) => (Decoder::default(), stored.schema_registry.clone()),
+                Some(_) => (request.decoder.clone(), registry_name(&self.registry)),
+            };
+            let exported = catch_up(client, &tables, decoder, registry, &self.topic).await;
+            loss = exported.map_err(topic_failure)?;
             table.refresh().await?;
         }
         let mut eraser = RowEraser::new(if self.positions.is_empty() {
@@ -114,14 +129,19 @@ impl EraseArgs {
         let mut rows = eraser.search(&table).await?;
         if !self.dry_run {
             self.confirm(&rows, console)?;
+            eraser.limit_to(rows);
             rows = eraser.erase(&mut table).await.map_err(|failure| {
                 failure.with_hint("the erasure is not complete, so repeat this command")
             })?;
         }
-        let is_complete = !eraser.has_undecoded_keys() || self.registry.is_off();
-        self.print(&rows, is_complete, console)?;
-        if is_complete {
-            return Ok(());
+        let are_keys_decoded = !eraser.has_undecoded_keys() || self.registry.is_off();
+        self.print(&rows, are_keys_decoded && !eraser.has_further_rows(), console)?;
+        if eraser.has_further_rows() {
+            return Err(Failure::failed("further matching rows have arrived since the search")
+                .with_hint("repeat this command"));
+        }
+        if are_keys_decoded {
+            return loss.map_or(Ok(()), Err);
         }
         Err(Failure::failed("some keys could not be decoded with their schema, so they may match")
             .with_hint("name their registry with `--schema-registry URL`")

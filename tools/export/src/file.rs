@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
 use serde_json::json;
 use tempfile::NamedTempFile;
-use thalweg_client::{Client, ConsumedRecord};
+use thalweg_client::{Client, ConsumedRecord, StartAt};
 use thalweg_command::console::Console;
 use thalweg_command::signals::until_interrupted;
 use thalweg_command::stderr;
@@ -23,6 +23,7 @@ use thalweg_protocol::batch::RecordRef;
 use thalweg_registry_client::Decoder;
 
 use crate::rows::{Rows, SchemaSource};
+use crate::spinner::show_spinner;
 
 const PREFETCH_BYTES_MAX: usize = 16 * 1024 * 1024;
 
@@ -75,7 +76,8 @@ impl Options {
         let mut reader = self.open_reader(client, timeout).await?;
         let source = SchemaSource::new(decoder, self.value_schema.as_deref()).await?;
         let mut rows = Rows::for_one_file(&self.topic, &source).await?;
-        let progress = progress(console);
+        let progress = ProgressBar::hidden();
+        show_spinner(&progress, console);
         while let Some(record) = reader.next().await.transpose()? {
             rows.push(record.partition, &borrowed(&record), 0).await?;
             file.write_all(&rows.take_encoded()).map_err(|error| self.cannot_write(&error))?;
@@ -122,9 +124,15 @@ impl Options {
         };
         let reader = RangeReader::open(client, &request).await?;
         let lines = Gap::describe_all(&self.topic, reader.gaps());
-        if reader.gaps().iter().any(|gap| gap.reason != Reason::Deleted) {
+        let may_pass = reader.gaps().iter().any(|gap| gap.reason != Reason::Deleted);
+        // As in `run`, deleted records are a loss only if the user has named their offsets.
+        if may_pass || (!lines.is_empty() && matches!(self.from.0.fixed(), StartAt::Offset(_))) {
             let text = format!("the file would be incomplete:\n  {}", lines.join("\n  "));
-            return Err(Failure::failed(text).with_hint("a longer `--timeout` waits longer"));
+            return Err(Failure::failed(text).with_hint(if may_pass {
+                "a longer `--timeout` waits longer"
+            } else {
+                "`--from beginning` writes the records that are left"
+            }));
         }
         for line in lines {
             stderr::note(&format!("warning: {line}"));
@@ -157,15 +165,6 @@ impl Options {
     fn cannot_write(&self, error: &io::Error) -> Failure {
         Failure::failed(format!("cannot write {}: {error}", self.to.display()))
     }
-}
-
-fn progress(console: &Console) -> ProgressBar {
-    let is_watched = console.errors_are_terminal();
-    let bar = if is_watched { ProgressBar::new_spinner() } else { ProgressBar::hidden() };
-    if let Ok(style) = ProgressStyle::with_template("{spinner} {human_pos} rows") {
-        bar.set_style(style);
-    }
-    bar
 }
 
 pub(crate) fn borrowed(record: &ConsumedRecord) -> RecordRef<'_> {

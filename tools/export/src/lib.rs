@@ -22,8 +22,10 @@ pub mod maintenance;
 mod positions;
 #[cfg(test)]
 mod reference;
+mod registry;
 pub mod rows;
 pub mod run;
+mod spinner;
 mod status;
 pub mod table;
 mod verify;

@@ -35,6 +35,9 @@ pub(crate) struct Positions {
     pub(crate) history: i32,
     /// The subject whose schema is applied to plain JSON.
     pub(crate) value_schema: Option<String>,
+    /// The URL of the registry whose ids the records have, or `off`. `None` is the cluster's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) schema_registry: Option<String>,
     /// A missing partition is at offset 0.
     pub(crate) partitions: BTreeMap<i32, ExportPosition>,
     /// Those of all histories, in the order of their commits.
@@ -45,7 +48,8 @@ pub(crate) struct Positions {
 pub(crate) struct ExportPosition {
     pub(crate) start: i64,
     pub(crate) next: i64,
-    /// `None` if no record was exported since the start or the last gap.
+    /// `None` if no record was exported since the start or the last gap. It lies below the start if
+    /// the partition has continued from an earlier history.
     pub(crate) last: Option<LastRecord>,
 }
 
@@ -73,6 +77,8 @@ pub struct TableGap {
 pub enum GapCause {
     Deleted,
     Damaged,
+    /// A new history has begun behind these offsets.
+    Skipped,
 }
 
 impl Positions {
@@ -85,6 +91,7 @@ impl Positions {
             topic_id,
             history: 0,
             value_schema: None,
+            schema_registry: None,
             partitions: partitions.collect(),
             gaps: Vec::new(),
         }
@@ -94,6 +101,34 @@ impl Positions {
     pub(crate) fn after(self, earlier: &Self) -> Self {
         let history = earlier.history + 1;
         Self { topic_id: self.topic_id, partitions: self.partitions, history, ..earlier.clone() }
+    }
+
+    /// Moves a position past offsets whose records the table lacks.
+    pub(crate) fn add_gap(&mut self, partition: i32, offsets: Range<i64>, reason: GapCause) {
+        let Range { start, end } = offsets;
+        let position = self.partitions.entry(partition).or_default();
+        assert!(position.next == start && start < end, "a gap begins at the position");
+        position.next = end;
+        position.last = None;
+        let history = self.history;
+        let gap = TableGap { history, partition, start, end, reason };
+        let is_adjacent =
+            |it: &&mut TableGap| **it == TableGap { start: it.start, end: start, ..gap };
+        match self.gaps.iter_mut().find(is_adjacent) {
+            Some(adjacent) => adjacent.end = end,
+            None => self.gaps.push(gap),
+        }
+    }
+
+    /// The parts of the gaps that `earlier` does not have.
+    pub(crate) fn gaps_since(&self, earlier: &Self) -> Vec<TableGap> {
+        let ends: HashMap<_, _> =
+            earlier.gaps.iter().map(|it| ((it.history, it.partition, it.start), it.end)).collect();
+        let new_part = |gap: &TableGap| {
+            let known_end = ends.get(&(gap.history, gap.partition, gap.start));
+            TableGap { start: *known_end.unwrap_or(&gap.start), ..*gap }
+        };
+        self.gaps.iter().map(new_part).filter(|gap| gap.start < gap.end).collect()
     }
 
     pub(crate) fn of(table: &Table) -> Result<Self, Failure> {
@@ -139,7 +174,10 @@ impl Positions {
     fn are_ordered(&self) -> bool {
         self.partitions.iter().all(|(&partition, position)| {
             let covered = self.covered(partition);
-            let is_newest = |last: LastRecord| covered[covered.len() - 1].contains(&last.offset);
+            let is_newest = |last: LastRecord| {
+                covered[covered.len() - 1].contains(&last.offset)
+                    || (covered.len() == 1 && (0..position.start).contains(&last.offset))
+            };
             covered.iter().all(|range| 0 <= range.start && range.start <= range.end)
                 && position.last.is_none_or(is_newest)
         })
@@ -161,14 +199,19 @@ impl LastRecord {
 }
 
 impl TableGap {
-    pub(crate) fn finding(&self, topic: &str) -> Finding {
+    /// `None` for skipped offsets, which the user has named.
+    pub(crate) fn finding(&self, topic: &str) -> Option<Finding> {
         let code = match self.reason {
             GapCause::Deleted => export::DELETED_RECORDS,
             GapCause::Damaged => export::SKIPPED_DAMAGE,
+            GapCause::Skipped => return None,
         };
-        let topic = topic.to_owned();
+        Some(Finding::new(code, self.subject(topic)))
+    }
+
+    fn subject(&self, topic: &str) -> Subject {
         let partition = self.partition.cast_unsigned();
-        Finding::new(code, Subject::Records { topic, partition, offsets: self.start..self.end })
+        Subject::Records { topic: topic.to_owned(), partition, offsets: self.start..self.end }
     }
 
     /// A line for the list of a table's gaps.
@@ -176,12 +219,13 @@ impl TableGap {
         let cause = match self.reason {
             GapCause::Deleted => "deleted before their export",
             GapCause::Damaged => "damaged",
+            GapCause::Skipped => "skipped by --from",
         };
         let history = match self.history {
             0 => String::new(),
             history => format!(" in history {history}"),
         };
-        format!("gap: {}{history}: {cause}", self.finding(topic).subject)
+        format!("gap: {}{history}: {cause}", self.subject(topic))
     }
 }
 
@@ -211,6 +255,19 @@ mod tests {
         for (ours, foreign) in [(":1,\"topic", ":2,\"topic"), (":19", ":17"), (":10", ":14")] {
             assert!(Positions::parse(&FIRST_FORMAT.replace(ours, foreign)).is_err(), "{foreign}");
         }
+    }
+
+    #[test]
+    fn adjacent_gaps_are_joined() {
+        let mut positions = Positions::new("id".to_owned(), [(0, 5)]);
+        positions.add_gap(0, 5..7, GapCause::Deleted);
+        let earlier = positions.clone();
+        positions.add_gap(0, 7..9, GapCause::Deleted);
+        positions.add_gap(0, 9..10, GapCause::Damaged);
+        let offsets =
+            |gaps: &[TableGap]| gaps.iter().map(|it| it.start..it.end).collect::<Vec<_>>();
+        assert_eq!(offsets(&positions.gaps), [5..9, 9..10]);
+        assert_eq!(offsets(&positions.gaps_since(&earlier)), [7..9, 9..10]);
     }
 
     #[test]

@@ -25,10 +25,10 @@ use thalweg_operations::erase::PositionRange;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::find::RecordMatcher;
 
-use super::rewrite::{RewrittenFile, batches, unreadable};
+use super::rewrite::{RewrittenFile, unreadable};
 use super::sweep::{PreviousMetadata, snapshots, sweep};
 use crate::columns::RECORD;
-use crate::table::{Change, Commit, Table, TableFile};
+use crate::table::{Change, Commit, Table, TableFile, batches};
 
 /// The property of a table with the time of its last erasure, in milliseconds.
 pub const ERASED_AT: &str = "thalweg.erased-at";
@@ -81,11 +81,31 @@ pub struct RowEraser {
     /// By the path of each searched data file.
     rows: HashMap<String, Vec<MatchingRow>>,
     conflicts: u32,
+    /// The only rows that may be erased, if there is such a limit.
+    confirmed: Option<BTreeSet<RowAddress>>,
+    has_further_rows: bool,
 }
 
 impl RowEraser {
     pub fn new(condition: RowCondition) -> Self {
-        Self { condition, manifests: HashMap::new(), rows: HashMap::new(), conflicts: 0 }
+        Self {
+            condition,
+            manifests: HashMap::new(),
+            rows: HashMap::new(),
+            conflicts: 0,
+            confirmed: None,
+            has_further_rows: false,
+        }
+    }
+
+    /// Keeps all rows but these, which are the result of the last search.
+    pub fn limit_to(&mut self, rows: BTreeSet<RowAddress>) {
+        self.confirmed = Some(rows);
+    }
+
+    /// Whether that limit has kept a matching row.
+    pub const fn has_further_rows(&self) -> bool {
+        self.has_further_rows
     }
 
     /// Whether a key that might match could not be decoded with its schema.
@@ -183,7 +203,12 @@ impl RowEraser {
     ) -> Result<Vec<TableFile>, Failure> {
         for TableFile { data, .. } in &files {
             if !self.rows.contains_key(data.file_path()) {
-                let rows = self.condition.search(table, data).await?;
+                let mut rows = self.condition.search(table, data).await?;
+                if let Some(confirmed) = &self.confirmed {
+                    let matching = rows.len();
+                    rows.retain(|row| confirmed.contains(&row.address));
+                    self.has_further_rows |= rows.len() < matching;
+                }
                 self.rows.insert(data.file_path().to_owned(), rows);
             }
         }

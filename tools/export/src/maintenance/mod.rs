@@ -21,3 +21,4 @@ mod tests;
 
 pub use erasure::{ERASED_AT, RowAddress, RowCondition, RowEraser};
 pub use periodic::maintain;
+pub(crate) use plan::is_due;

@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 use iceberg::spec::SnapshotRef;
 
 use super::plan::KeptFiles;
-use crate::table::{DATA_FOLDER, METADATA_FOLDER, Table, TableError, version_of};
+use crate::table::{DATA_FOLDER, METADATA_FOLDER, Table, TableError, file_name, version_of};
 
 const PARALLEL_DELETIONS_MAX: usize = 16;
 
@@ -41,6 +41,7 @@ pub(super) async fn sweep(table: &Table, previous: PreviousMetadata) -> Result<(
 }
 
 async fn kept_files(table: &Table, previous: PreviousMetadata) -> Result<KeptFiles, TableError> {
+    let name = |path: &str| file_name(path).to_owned();
     let mut names = HashSet::from([name(table.metadata_location())]);
     if previous == PreviousMetadata::Kept {
         let log = table.metadata().metadata_log();
@@ -59,8 +60,4 @@ async fn kept_files(table: &Table, previous: PreviousMetadata) -> Result<KeptFil
     let second_snapshot =
         snapshots.get(1).map(|second| version_of(&name(second.manifest_list())).unwrap_or(0));
     Ok(KeptFiles { current_version: table.version(), second_snapshot, names })
-}
-
-fn name(path: &str) -> String {
-    path.rsplit_once('/').map_or(path, |(_, name)| name).to_owned()
 }

@@ -362,3 +362,17 @@ async fn rows_are_chosen_by_header_or_position() {
     at(0, "0/0-2999").erase(&mut table).await.unwrap();
     assert_eq!(table.files().await.unwrap().len(), 0);
 }
+
+#[tokio::test]
+async fn rows_that_arrive_after_the_confirmation_stay() {
+    let store = SimStore::new(0);
+    let mut table = create(&simulated(&store)).await;
+    append(&mut table, 0, &["ann", MARKS[0]]).await;
+    let mut eraser = eraser_of_marks().await;
+    let shown = eraser.search(&table).await.unwrap();
+    eraser.limit_to(shown.clone());
+    append(&mut table, 2, &[MARKS[0]]).await;
+    assert_eq!(eraser.erase(&mut table).await.unwrap(), shown);
+    assert!(eraser.has_further_rows());
+    assert_eq!(offsets(&table).await, [0, 2]);
+}

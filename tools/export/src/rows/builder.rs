@@ -23,6 +23,9 @@ pub struct Rows {
     files: Vec<ParquetFile>,
     count: u64,
     undecoded: u64,
+    /// The rows whose schema the registry lacks.
+    unknown: u64,
+    first_error: Option<String>,
 }
 
 pub struct FinishedRows {
@@ -33,6 +36,9 @@ pub struct FinishedRows {
     pub rows: u64,
     /// The rows with an error.
     pub undecoded: u64,
+    pub first_error: Option<String>,
+    /// Whether most rows name a schema, and the registry has none of them.
+    pub has_other_registry: bool,
 }
 
 impl Rows {
@@ -44,6 +50,8 @@ impl Rows {
             files: Vec::new(),
             count: 0,
             undecoded: 0,
+            unknown: 0,
+            first_error: None,
         }
     }
 
@@ -67,36 +75,41 @@ impl Rows {
         record: &RecordRef<'_>,
         history: i32,
     ) -> Result<(), RowsError> {
-        let is_undecoded = self.add(partition, record, history).await?;
+        let error = self.add(partition, record, history, None).await?;
         self.count += 1;
-        self.undecoded += u64::from(is_undecoded);
+        self.undecoded += u64::from(error.is_some());
+        if self.first_error.is_none() {
+            self.first_error = error;
+        }
         if self.pending.is_full() {
             self.encode()?;
         }
         Ok(())
     }
 
-    /// Returns whether the row has an error.
+    /// Returns the row's error.
     async fn add(
         &mut self,
         partition: PartitionIndex,
         record: &RecordRef<'_>,
         history: i32,
-    ) -> Result<bool, RowsError> {
-        let value = self.schemas.name(record);
+        stored_id: Option<u32>,
+    ) -> Result<Option<String>, RowsError> {
+        let value = self.schemas.name(record, stored_id);
         let mut reading = ValueReading::WithoutSchema;
         if let Some(value) = &value {
             if self.schemas.must_fetch(value, record.timestamp) {
                 Box::pin(self.schemas.fetch(value)).await?;
             }
+            let is_missing = self.schemas.is_missing(value);
             reading = self.schemas.reading(value, &mut self.pending);
+            self.unknown += u64::from(is_missing && matches!(reading, ValueReading::Refused(_)));
         }
         let has_schema = !matches!(reading, ValueReading::WithoutSchema);
         let schema_id = value.as_ref().and_then(|value| value.schema_id).filter(|_| has_schema);
         let error = self.pending.begin_row(&reading);
         let facts = RowFacts { partition, history, has_schema, schema_id, error: error.as_deref() };
-        self.pending.end_row(record, &facts);
-        Ok(error.is_some())
+        Ok(self.pending.end_row(record, &facts))
     }
 
     /// The number of rows since the last [`Self::finish`].
@@ -143,7 +156,10 @@ impl Rows {
             self.writer = Some(ParquetWriter::new(Arc::clone(&schema))?);
         }
         self.files.extend(self.writer.take().map(ParquetWriter::finish).transpose()?);
+        let is_mostly_unknown = 2 * mem::take(&mut self.unknown) > self.count;
         Ok(FinishedRows {
+            first_error: self.first_error.take(),
+            has_other_registry: is_mostly_unknown && !self.schemas.has_found_any(),
             files: mem::take(&mut self.files),
             schema,
             rows: mem::take(&mut self.count),
@@ -152,16 +168,18 @@ impl Rows {
     }
 
     /// The row that each of the records gives, for a comparison. Keeps none of these rows.
+    /// `stored_id` gives the `schema_id` of the stored row at an offset.
     pub async fn expected(
         &mut self,
         partition: PartitionIndex,
         records: &[RecordRef<'_>],
+        stored_id: impl Fn(i64) -> Option<u32>,
     ) -> Result<Vec<ExpectedRow>, RowsError> {
         // An earlier call may have failed half way.
         self.pending.take();
         let mut expected = Vec::with_capacity(records.len());
         for (position, record) in records.iter().enumerate() {
-            self.add(partition, record, 0).await?;
+            self.add(partition, record, 0, stored_id(record.offset.get())).await?;
             if self.pending.is_full() || position + 1 == records.len() {
                 for buffers in self.pending.take() {
                     let rows = expected_rows(&buffers.into_batch()?, &records[expected.len()..])?;

@@ -29,6 +29,7 @@ pub struct StoredRow {
     pub partition: i32,
     pub offset: i64,
     pub digest: u64,
+    pub schema_id: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -48,10 +49,13 @@ pub fn stored_rows(batch: &RecordBatch) -> Result<Vec<StoredRow>, Failure> {
     let histories = numbers::<Int32Type>(batch, "history")?;
     let partitions = numbers::<Int32Type>(batch, "partition")?;
     let offsets = numbers::<Int64Type>(batch, "offset")?;
+    let ids = record_part(batch, "schema_id")?.as_primitive_opt::<Int32Type>();
+    let ids = ids.ok_or_else(|| lacks("schema_id"))?;
     let stored = |(row, digests)| StoredRow {
         history: histories[row],
         partition: partitions[row],
         offset: offsets[row],
+        schema_id: ids.is_valid(row).then(|| ids.value(row).cast_unsigned()),
         digest: digest::<[u64; 2]>(digests),
     };
     Ok(row_digests(batch)?.into_iter().enumerate().map(stored).collect())

@@ -113,8 +113,13 @@ impl PendingRows {
         }
     }
 
-    /// Adds `_record` to the row that has begun.
-    pub(super) fn end_row(&mut self, record: &RecordRef<'_>, facts: &RowFacts<'_>) {
+    /// Adds `_record` to the row that has begun. Returns the row's error.
+    pub(super) fn end_row(
+        &mut self,
+        record: &RecordRef<'_>,
+        facts: &RowFacts<'_>,
+    ) -> Option<String> {
+        let mut errors: Vec<_> = facts.error.map(str::to_owned).into_iter().collect();
         let columns = self.columns.record();
         let mut add = |index, value: ColumnValue<'_>| self.newest.add(index, value);
         add(columns.whole, ColumnValue::Nested);
@@ -122,15 +127,21 @@ impl PendingRows {
         add(columns.offset, ColumnValue::Integer(record.offset.get()));
         add(columns.history, ColumnValue::Integer(facts.history.into()));
         // Kafka's clients write -1 for a record without a time.
-        let millis = Some(record.timestamp.get()).filter(|millis| *millis != -1);
-        if let Some(micros) = millis.and_then(|millis| millis.checked_mul(1000)) {
-            add(columns.timestamp, ColumnValue::Integer(micros));
+        let millis = record.timestamp.get();
+        match millis.checked_mul(1000) {
+            _ if millis == -1 => {}
+            Some(micros) => add(columns.timestamp, ColumnValue::Integer(micros)),
+            None => errors.push(format!("the timestamp {millis} is out of range")),
         }
         if let Some(key) = record.key {
             add(columns.key, ColumnValue::Bytes(key));
         }
         add(columns.headers, ColumnValue::Nested);
         for header in record.headers {
+            if str::from_utf8(header.key).is_err() {
+                let name = header.key.escape_ascii();
+                errors.push(format!("the name {name} of a header is not UTF-8"));
+            }
             add(columns.header, ColumnValue::Nested);
             add(columns.header_key, ColumnValue::Text(&header.key_text()));
             add(columns.header_value, header.value.map_or(ColumnValue::Null, ColumnValue::Bytes));
@@ -139,16 +150,16 @@ impl PendingRows {
             add(columns.schema_id, ColumnValue::Integer(id.into()));
         }
         match (record.value, facts.error) {
-            (Some(value), Some(error)) => {
-                add(columns.bytes, ColumnValue::Bytes(value));
-                add(columns.error, ColumnValue::Text(error));
-            }
+            (Some(value), Some(_)) => add(columns.bytes, ColumnValue::Bytes(value)),
             (Some(value), None) if !facts.has_schema => match str::from_utf8(value) {
                 Ok(text) => add(columns.text, ColumnValue::Text(text)),
                 Err(_) => add(columns.bytes, ColumnValue::Bytes(value)),
             },
             _ => {}
         }
+        let error = (!errors.is_empty()).then(|| errors.join("; "))?;
+        add(columns.error, ColumnValue::Text(&error));
+        Some(error)
     }
 }
 

@@ -14,8 +14,8 @@ use thalweg_registry_client::{
     DecodeError, Decoder, Registry, RegistryError, Version, VersionName, escaped,
 };
 use thalweg_schema_formats::{
-    ColumnSchema, ColumnTree, SchemaFormat, SchemaKey, SchemaWithReferences, VALUE_SCHEMA_HEADER,
-    may_be_coincidence, on_compiler_thread, split, split_header,
+    ColumnSchema, ColumnTree, SchemaFormat, SchemaId, SchemaKey, SchemaWithReferences,
+    VALUE_SCHEMA_HEADER, may_be_coincidence, on_compiler_thread, split, split_header,
 };
 
 use super::pending::{PendingRows, ValueReading};
@@ -155,8 +155,13 @@ impl TopicSchemas {
         Ok(())
     }
 
-    /// As in Confluent's clients, a schema in a header takes precedence.
-    pub(super) fn name<'a>(&self, record: &RecordRef<'a>) -> Option<NamedValue<'a>> {
+    /// As in Confluent's clients, a schema in a header takes precedence. `stored_id` is that of
+    /// the record's row, if it has one: plain JSON keeps the version that it was exported with.
+    pub(super) fn name<'a>(
+        &self,
+        record: &RecordRef<'a>,
+        stored_id: Option<u32>,
+    ) -> Option<NamedValue<'a>> {
         let value = record.value?;
         self.source.decoder.registry()?;
         let header = record.headers.last(VALUE_SCHEMA_HEADER).flatten().and_then(split_header);
@@ -164,7 +169,11 @@ impl TopicSchemas {
             (Some((key, [])), _) => (Some(key), value.into()),
             (Some((key, indexes)), _) => (Some(key), [indexes, value].concat().into()),
             (None, Some((id, payload))) => (Some(SchemaKey::Id(id)), payload.into()),
-            (None, None) => (None, value.into()),
+            (None, None) => {
+                let latest = self.source.plain.as_ref().map(|(id, _)| *id);
+                let earlier = stored_id.filter(|id| Some(*id) != latest).and_then(SchemaId::new);
+                (earlier.map(SchemaKey::Id), value.into())
+            }
         };
         let schema_id = match key {
             Some(SchemaKey::Id(id)) => Some(id.get()),
@@ -183,6 +192,16 @@ impl TopicSchemas {
         let known = self.known.get(&value.key);
         known.is_none_or(|known| known.missing_at.is_some_and(is_outdated))
             && !(value.has_unlikely_id() && self.wrong_guesses >= WRONG_GUESSES_MAX)
+    }
+
+    /// Whether the registry has answered that it lacks the value's schema.
+    pub(super) fn is_missing(&self, value: &NamedValue<'_>) -> bool {
+        self.known.get(&value.key).is_some_and(|known| known.missing_at.is_some())
+    }
+
+    /// Whether the registry has had the schema of any value.
+    pub(super) fn has_found_any(&self) -> bool {
+        self.known.iter().any(|(key, known)| key.is_some() && known.missing_at.is_none())
     }
 
     pub(super) async fn fetch(&mut self, value: &NamedValue<'_>) -> Result<(), RowsError> {

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use iceberg::spec::{Datum, PrimitiveLiteral};
 use serde_json::json;
-use thalweg_client::ConsumedRecord;
+use thalweg_client::{ConsumedRecord, HeaderRef, TimestampMs};
 use thalweg_registry_client::VALUE_SCHEMA_HEADER;
 use thalweg_schema_formats::SchemaFormat::{Avro, Json, Protobuf};
 
@@ -37,6 +37,19 @@ async fn values_without_a_schema_are_text_or_bytes() {
     });
     assert_eq!(parts[4], &expected);
     assert_eq!((finished.rows, finished.undecoded), (5, 1));
+}
+
+#[tokio::test]
+async fn lost_time_and_changed_header_name_are_errors() {
+    let mut topic = Topic::new([]);
+    topic.add_record(ConsumedRecord {
+        timestamp: TimestampMs::new(i64::MAX),
+        headers: std::iter::once(HeaderRef { key: b"a\xff", value: None }).collect(),
+        ..ConsumedRecord::new("orders").unwrap()
+    });
+    let rows = rows_of(&topic.export().await);
+    let error = rows[0].error().unwrap();
+    assert!(error.contains("out of range") && error.contains(r"a\xff"), "{error}");
 }
 
 #[tokio::test]
@@ -130,7 +143,7 @@ async fn matches(topic: &Topic, finished: &FinishedRows) -> Vec<bool> {
     let columns = Columns::of_schema(schema, finished.schema.highest_field_id()).unwrap();
     let records: Vec<_> = topic.records.iter().map(crate::file::borrowed).collect();
     let partition = topic.records[0].partition;
-    let expected = topic.rows(columns).await.expected(partition, &records).await.unwrap();
+    let expected = topic.rows(columns).await.expected(partition, &records, |_| None).await.unwrap();
     let batches = finished.files.iter().flat_map(|file| batches(file.bytes.clone()));
     let stored = batches.flat_map(|batch| stored_rows(&batch).unwrap());
     stored.zip(expected).map(|(row, expected)| expected.matches(row.digest)).collect()

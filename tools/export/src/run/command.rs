@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::ProgressBar;
 use thalweg_client::{Client, StartAt};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::Console;
@@ -16,14 +16,14 @@ use thalweg_operations::erase::EXPORT_GROUP_PREFIX;
 use thalweg_operations::read::StartFrom;
 use thalweg_operations::topics::TopicRegex;
 use thalweg_operations::{Failure, values};
-use thalweg_verdicts::table::export;
 use tokio::sync::mpsc;
 
 use super::resources::{Addition, ExportEvent, ExportOptions, ExportResources};
 use super::topics::export_topics;
 use crate::catalog_server::CatalogServerArgs;
 use crate::destination::DestinationArgs;
-use crate::positions::GapCause;
+use crate::registry::registry_name;
+use crate::spinner::show_spinner;
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
@@ -49,13 +49,15 @@ pub(crate) struct RunArgs {
     /// namespace)
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// If the topic has another history than its table, keep all rows and continue at --from
-    #[arg(long, requires = "from")]
+    /// If the topic has another history than its table, keep all rows, and begin the partitions
+    /// that differ at --from
+    #[arg(long, requires = "from", conflicts_with = "follow")]
     new_history: bool,
     /// Store a gap for damaged records, instead of waiting for their repair
     #[arg(long)]
     skip_damaged: bool,
-    /// Give plain JSON the columns of this JSON Schema; the table remembers the subject
+    /// Give plain JSON the columns of this JSON Schema; the table remembers the subject, until you
+    /// name another, or off
     #[arg(long, value_name = "SUBJECT[@VERSION]")]
     value_schema: Option<String>,
     #[command(flatten)]
@@ -85,18 +87,21 @@ impl RunArgs {
             spawn(server.serve(tables.clone()));
         }
         let name = self.name.clone().unwrap_or_else(|| self.destination.name());
+        let from = self.from.map(|from| from.0.fixed());
         let options = ExportOptions {
             follow: self.follow,
             interval: self.interval,
             group: Some(format!("{EXPORT_GROUP_PREFIX}{name}")),
-            new_history: self.new_history,
+            new_history: from.filter(|_| self.new_history),
+            schema_registry: registry_name(&self.registry),
+            is_registry_chosen: self.registry.is_given(),
             skip_damaged: self.skip_damaged,
             value_schema: self.value_schema.clone(),
             transaction_wait_max: connect.timeout,
         };
         let (resources, events) = ExportResources::new(client, tables, decoder, options);
         let mut report = RunReport::new(&self, resources.progress.clone(), is_verbose, console);
-        let result = self.export(&resources, events, &mut report).await;
+        let result = self.export(&resources, from, events, &mut report).await;
         resources.progress.finish_and_clear();
         result.and_then(|()| report.conclude())
     }
@@ -114,11 +119,11 @@ impl RunArgs {
     async fn export(
         &self,
         resources: &Arc<ExportResources>,
+        from: Option<StartAt>,
         mut events: mpsc::Receiver<ExportEvent>,
         report: &mut RunReport<'_>,
     ) -> Result<(), Failure> {
         let mut signals = EndSignals::watch()?;
-        let from = self.from.map_or(StartAt::Earliest, |from| from.0.fixed());
         let topics = self.topics.iter().cloned().collect();
         let mut tables =
             spawn(export_topics(Arc::clone(resources), topics, self.pattern.clone(), from));
@@ -163,10 +168,8 @@ impl<'a> RunReport<'a> {
         is_verbose: bool,
         console: &'a mut Console,
     ) -> Self {
-        if console.errors_are_terminal() && !args.follow {
-            let style = ProgressStyle::with_template("{spinner} {human_pos} rows, {elapsed}");
-            progress.set_style(style.expect("the template is valid"));
-            progress.set_draw_target(ProgressDrawTarget::stderr());
+        if !args.follow {
+            show_spinner(&progress, console);
         }
         Self {
             console,
@@ -207,12 +210,7 @@ impl<'a> RunReport<'a> {
     fn ended(&mut self, topic: String, result: Result<(), Failure>) -> Result<(), Failure> {
         let sum = Addition { topic: topic.clone(), ..self.sums.remove(&topic).unwrap_or_default() };
         let has_news = result.is_ok() || sum.rows > 0 || !sum.gaps.is_empty();
-        let has_loss = sum.gaps.iter().any(|gap| gap.reason == GapCause::Deleted);
-        let loss = has_loss.then(|| {
-            Failure::failed("the table has a new gap; `thalweg export status` lists its gaps")
-                .with_codes([export::DELETED_RECORDS.name].into())
-        });
-        if let Some(failure) = result.err().or(loss) {
+        if let Some(failure) = result.err().or_else(|| sum.loss()) {
             let failure = failure.map_text(|cause| format!("{topic}: {cause}"));
             if self.has_many_tables {
                 self.console.note(&format!("error: {}", failure.clone().into_advised_text()));

@@ -23,7 +23,8 @@ use super::role::ExporterRole;
 use super::round::{ExportRound, RoundPurpose};
 use super::transfer::{ExportedTable, RoundEnd};
 use crate::columns::Columns;
-use crate::positions::Positions;
+use crate::positions::{ExportPosition, GapCause, Positions};
+use crate::registry::{OFF, other_registry};
 use crate::rows::SchemaSource;
 use crate::table::{Commit, Tables};
 
@@ -36,8 +37,8 @@ const UNFINISHED_PAUSE: Duration = Duration::from_millis(20);
 #[derive(Clone, Debug)]
 pub struct ExportJob {
     pub topic: String,
-    /// The start of a new table or a new history.
-    pub from: StartAt,
+    /// The start of a new table, if the user has named one.
+    pub from: Option<StartAt>,
     /// Whether a missing topic is no mistake of the user, although it has no table.
     pub awaits_topic: bool,
 }
@@ -124,13 +125,34 @@ impl TableExporter {
         let is_behind = is_other_topic || ranges.iter().any(is_behind);
         self.take_role(self.role.in_round(is_behind)).await;
         if self.role != ExporterRole::Active {
+            // The other writer may have been an erasure, which commits to no group.
+            if !is_behind {
+                self.exported().copy_to_group(&resources).await;
+            }
             return Ok(RoundEnd::Complete(Vec::new()));
         }
         if (is_other_topic || !self.is_checked) && !self.check_history(&topic, &ranges).await? {
             return Ok(RoundEnd::Unfinished);
         }
         let purpose = RoundPurpose::Export { skips_damage: resources.options.skip_damaged };
-        self.read(&topic, &ranges, purpose).await
+        let positions = self.positions_for_rows(is_behind)?;
+        self.read(&topic, &ranges, purpose, positions).await
+    }
+
+    /// The table's positions, with the subject and the registry that the user has named.
+    fn positions_for_rows(&mut self, is_behind: bool) -> Result<Positions, Failure> {
+        let mut positions = self.exported().positions.clone();
+        let options = &self.resources.options;
+        let given = options.value_schema.clone();
+        positions.value_schema = given.or(positions.value_schema).filter(|it| it != OFF);
+        if options.is_registry_chosen {
+            positions.schema_registry.clone_from(&options.schema_registry);
+        }
+        let may_add_rows = is_behind || options.follow;
+        if may_add_rows && positions.schema_registry != options.schema_registry {
+            return Err(other_registry(positions.schema_registry.as_deref()));
+        }
+        Ok(positions)
     }
 
     /// Loads the table's newest version, and only then looks at the topic. So no round reads a
@@ -146,10 +168,18 @@ impl TableExporter {
         } else {
             let table = resources.tables.open_to_write(&self.job.topic).await?;
             self.exported = table.map(ExportedTable::new).transpose()?;
+            if self.exported.is_some()
+                && self.job.from.is_some()
+                && resources.options.new_history.is_none()
+            {
+                let reason = "the table exists, so --from does not apply";
+                resources.note(format!("note: {}: {reason}", self.job.topic)).await;
+            }
         }
         let topic = resources.client.admin().describe_topic_metadata(&self.job.topic).await?;
         if self.exported.is_none() {
-            self.exported = Some(create_table(&resources, &topic, self.job.from).await?);
+            let from = self.job.from.unwrap_or(StartAt::Earliest);
+            self.exported = Some(create_table(&resources, &topic, from).await?);
         }
         let mut ranges = partition_ranges(&resources.client, &topic, StartAt::Earliest).await?;
         if !resources.options.follow {
@@ -180,9 +210,10 @@ impl TableExporter {
         ranges: &[PartitionRange],
     ) -> Result<bool, Failure> {
         let resources = Arc::clone(&self.resources);
-        let may_begin = resources.options.new_history && !self.is_checked;
+        let new_start = resources.options.new_history.filter(|_| !self.is_checked);
         let stored = self.exported().positions.clone();
-        let (positions, event) = match self.read(topic, ranges, RoundPurpose::Check).await {
+        let checked = self.read(topic, ranges, RoundPurpose::Check, stored.clone()).await;
+        let (positions, event) = match checked {
             Ok(RoundEnd::Unfinished) => return Ok(false),
             Ok(RoundEnd::Complete(_)) => {
                 let mut positions = stored.clone();
@@ -190,13 +221,14 @@ impl TableExporter {
                 let event = "the topic has a new id, but the same records, so the table continues";
                 (positions, event.to_owned())
             }
-            Err(failure) if may_begin && has_other_history(&failure) => {
-                let first = first_positions(&resources.client, topic, self.job.from).await?;
-                let positions = first.after(&stored);
+            Err(failure) => {
+                let from = new_start.filter(|_| has_other_history(&failure)).ok_or(failure)?;
+                let Some(positions) = self.next_history(topic, ranges, from).await? else {
+                    return Ok(false);
+                };
                 let event = format!("new rows have the history {}", positions.history);
                 (positions, event)
             }
-            Err(failure) => return Err(failure),
         };
         if positions != stored {
             if self.exported().commit(&resources, None, &positions).await? == Commit::Conflict {
@@ -204,7 +236,7 @@ impl TableExporter {
             }
             resources.note(format!("note: {}: {event}", topic.name)).await;
         }
-        if may_begin && positions.history == stored.history {
+        if new_start.is_some() && positions.history == stored.history {
             let reason = "the table continues, so it needs no new history";
             resources.note(format!("note: {}: {reason}", topic.name)).await;
         }
@@ -212,22 +244,58 @@ impl TableExporter {
         Ok(true)
     }
 
+    /// The first positions of a new history. Only the partitions that cannot continue begin at
+    /// `from`. `None` if the round must begin again.
+    async fn next_history(
+        &mut self,
+        topic: &DescribedTopic,
+        ranges: &[PartitionRange],
+        from: StartAt,
+    ) -> Result<Option<Positions>, Failure> {
+        let stored = self.exported().positions.clone();
+        let mut positions =
+            first_positions(&self.resources.client, topic, from).await?.after(&stored);
+        for range in ranges {
+            let partition = range.partition.get();
+            let mut alone = stored.clone();
+            alone.partitions.retain(|index, _| *index == partition);
+            match self.read(topic, ranges, RoundPurpose::Check, alone).await {
+                Ok(RoundEnd::Unfinished) => return Ok(None),
+                Ok(RoundEnd::Complete(_)) => {
+                    let kept = stored.position(partition);
+                    positions
+                        .partitions
+                        .insert(partition, ExportPosition { start: kept.next, ..kept });
+                }
+                // Nothing shows which of the earlier offsets the table has, so all are a gap.
+                Err(failure) if has_other_history(&failure) => {
+                    let skipped = range.log.start.get()..positions.position(partition).next;
+                    if !skipped.is_empty() {
+                        let start = skipped.start;
+                        positions
+                            .partitions
+                            .insert(partition, ExportPosition { start, next: start, last: None });
+                        positions.add_gap(partition, skipped, GapCause::Skipped);
+                    }
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+        Ok(Some(positions))
+    }
+
     async fn read(
         &mut self,
         topic: &DescribedTopic,
         ranges: &[PartitionRange],
         purpose: RoundPurpose,
+        mut positions: Positions,
     ) -> Result<RoundEnd, Failure> {
         let resources = Arc::clone(&self.resources);
         let exported = self.exported();
         let is_check = purpose == RoundPurpose::Check;
-        let mut positions = exported.positions.clone();
-        if !is_check {
-            let given = resources.options.value_schema.clone();
-            positions.value_schema = given.or(positions.value_schema);
-            if planted(Defect::PositionsFromGroup) {
-                positions_from_group(&resources, &mut positions).await;
-            }
+        if planted(Defect::PositionsFromGroup) {
+            positions_from_group(&resources, purpose, &mut positions).await;
         }
         let logs = partition_logs(&resources.client, topic, ranges, &positions, is_check).await?;
         let id = topic.id.to_string();
@@ -313,7 +381,14 @@ impl TableExporter {
 }
 
 /// The planted defect of that name.
-async fn positions_from_group(resources: &ExportResources, positions: &mut Positions) {
+async fn positions_from_group(
+    resources: &ExportResources,
+    purpose: RoundPurpose,
+    positions: &mut Positions,
+) {
+    if purpose == RoundPurpose::Check {
+        return;
+    }
     let group = resources.options.group.as_deref().unwrap_or_default();
     for committed in resources.client.admin().group_offsets(group).await.unwrap_or_default() {
         let position = positions.partitions.entry(committed.partition.get()).or_default();
@@ -327,11 +402,12 @@ async fn create_table(
     topic: &DescribedTopic,
     from: StartAt,
 ) -> Result<ExportedTable, Failure> {
-    let value_schema = resources.options.value_schema.clone();
+    let value_schema = resources.options.value_schema.clone().filter(|it| it != OFF);
     // A misspelt subject must not stay in the table.
     SchemaSource::new(resources.decoder.clone(), value_schema.as_deref()).await?;
     let mut positions = first_positions(&resources.client, topic, from).await?;
     positions.value_schema = value_schema;
+    positions.schema_registry.clone_from(&resources.options.schema_registry);
     let schema = Arc::unwrap_or_clone(Columns::new().schema());
     ExportedTable::new(
         resources.tables.create(&topic.name, schema, positions.to_properties()).await?,
@@ -346,27 +422,34 @@ fn has_other_history(failure: &Failure) -> bool {
     has_code(failure, export::OTHER_HISTORY) || has_code(failure, export::OTHER_TOPIC)
 }
 
-/// Brings an existing table to the present end of its topic.
+/// Brings an existing table to the present end of its topic. `schema_registry` is that of the
+/// decoder. Returns the failure for a new gap, which no later run reports.
 pub(crate) async fn catch_up(
     client: &Client,
     tables: &Tables,
     decoder: Decoder,
+    schema_registry: Option<String>,
     topic: &str,
-) -> Result<(), Failure> {
+) -> Result<Option<Failure>, Failure> {
     let options = ExportOptions {
+        schema_registry,
         interval: Duration::from_mins(1),
         transaction_wait_max: Duration::from_secs(10),
         ..ExportOptions::default()
     };
     let (resources, mut events) =
         ExportResources::new(client.clone(), tables.clone(), decoder, options);
-    let job = ExportJob { topic: topic.to_owned(), from: StartAt::Earliest, awaits_topic: false };
+    let job = ExportJob { topic: topic.to_owned(), from: None, awaits_topic: false };
     let listening = async {
+        let mut loss = None;
         loop {
             match events.recv().await.expect("the last event has the result") {
-                ExportEvent::Added(addition) => addition.warnings().iter().for_each(|it| note(it)),
+                ExportEvent::Added(addition) => {
+                    addition.warnings().iter().for_each(|it| note(it));
+                    loss = loss.or_else(|| addition.loss());
+                }
                 ExportEvent::Note(line) => note(&line),
-                ExportEvent::Ended { result, .. } => return result,
+                ExportEvent::Ended { result, .. } => return result.map(|()| loss),
             }
         }
     };

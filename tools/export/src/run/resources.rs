@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use indicatif::ProgressBar;
 use serde::Serialize;
-use thalweg_client::Client;
+use thalweg_client::{Client, StartAt};
 use thalweg_operations::{Failure, MemoryBudget};
 use thalweg_registry_client::Decoder;
 use thalweg_verdicts::Verdict;
-use tokio::sync::{Semaphore, mpsc};
+use thalweg_verdicts::table::export;
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio_util::sync::CancellationToken;
 
-use crate::positions::TableGap;
+use crate::positions::{GapCause, TableGap};
 use crate::table::Tables;
 
 /// The most rounds that read at once. Further rounds wait in order.
@@ -32,9 +33,14 @@ pub struct ExportOptions {
     pub interval: Duration,
     /// The group that gets a copy of the positions.
     pub group: Option<String>,
-    pub new_history: bool,
+    /// If a new history may begin: the start of the partitions that cannot continue.
+    pub new_history: Option<StartAt>,
     pub skip_damaged: bool,
     pub value_schema: Option<String>,
+    /// The registry of the decoder, in the form that a table stores.
+    pub schema_registry: Option<String>,
+    /// Whether the user has named that registry for the tables, which then take it over.
+    pub is_registry_chosen: bool,
     /// How long a run that does not follow waits for open transactions.
     pub transaction_wait_max: Duration,
 }
@@ -63,8 +69,19 @@ pub struct Addition {
 impl Addition {
     /// A line for each new gap.
     pub(super) fn warnings(&self) -> Vec<String> {
-        let verdict: Verdict = self.gaps.iter().map(|gap| gap.finding(&self.topic)).collect();
-        verdict.report().warnings.iter().map(|warning| format!("warning: {warning}")).collect()
+        let verdict: Verdict = self.gaps.iter().filter_map(|it| it.finding(&self.topic)).collect();
+        let report = verdict.report();
+        let warnings = report.warnings.iter().map(|warning| format!("warning: {warning}"));
+        let skipped = self.gaps.iter().filter(|gap| gap.reason == GapCause::Skipped);
+        warnings.chain(skipped.map(|gap| gap.describe(&self.topic))).collect()
+    }
+
+    /// The failure for a new gap that the user has not asked for.
+    pub(super) fn loss(&self) -> Option<Failure> {
+        self.gaps.iter().any(|gap| gap.reason == GapCause::Deleted).then(|| {
+            Failure::failed("the table has a new gap; `thalweg export status` lists its gaps")
+                .with_codes([export::DELETED_RECORDS.name].into())
+        })
     }
 }
 
@@ -73,7 +90,9 @@ pub struct ExportResources {
     pub(super) tables: Tables,
     pub(super) decoder: Decoder,
     pub(super) options: ExportOptions,
-    pub(super) reading_rounds: Semaphore,
+    reading_rounds: Semaphore,
+    /// Each round holds a clone while it waits for its turn.
+    waiting: Arc<()>,
     pub(super) memory: MemoryBudget,
     /// Counts the rows, and is hidden until the command shows it.
     pub(super) progress: ProgressBar,
@@ -96,12 +115,23 @@ impl ExportResources {
             decoder,
             options,
             reading_rounds: Semaphore::new(READING_ROUNDS_MAX),
+            waiting: Arc::default(),
             memory: MemoryBudget::new(ROWS_BYTES_MAX),
             progress: ProgressBar::hidden(),
             stop: CancellationToken::new(),
             events,
         };
         (Arc::new(resources), receiver)
+    }
+
+    /// Waits until a further round may read.
+    pub(super) async fn turn(&self) -> SemaphorePermit<'_> {
+        let _waiting = Arc::clone(&self.waiting);
+        self.reading_rounds.acquire().await.expect("it is never closed")
+    }
+
+    pub(super) fn has_waiting_rounds(&self) -> bool {
+        Arc::strong_count(&self.waiting) > 1
     }
 
     pub(super) async fn report(&self, event: ExportEvent) {

@@ -19,7 +19,7 @@ use thalweg_safeguards::defects::{Defect, planted};
 use thalweg_verdicts::table::export;
 use thalweg_verdicts::{Finding, Subject};
 
-use crate::positions::{GapCause, LastRecord, Positions, TableGap};
+use crate::positions::{GapCause, LastRecord, Positions};
 
 /// The facts about one partition at the beginning of a round.
 #[derive(Clone, Debug)]
@@ -101,7 +101,10 @@ impl ExportRound {
         if let Some(last) = position.last {
             let is_deleted = last.offset < log.offsets.start;
             let is_same = |(epoch, end)| epoch == last.epoch && end > last.offset;
-            self.unconfirmed.insert(partition, log.epoch_end.map_or(is_deleted, is_same));
+            // In a mirror, the checksums of the other partitions decide about a deleted record.
+            if !is_deleted || self.topic_id == self.positions.topic_id {
+                self.unconfirmed.insert(partition, log.epoch_end.map_or(is_deleted, is_same));
+            }
             if !is_deleted {
                 return Ok(last.offset..stop);
             }
@@ -111,6 +114,10 @@ impl ExportRound {
 
     pub(super) const fn positions(&self) -> &Positions {
         &self.positions
+    }
+
+    pub(super) fn is_check(&self) -> bool {
+        self.purpose == RoundPurpose::Check
     }
 
     /// Returns those records of a batch that the table lacks.
@@ -163,7 +170,7 @@ impl ExportRound {
         self.confirm_by_epoch(partition)?;
         let next = self.positions.position(partition).next;
         if next < log_start && self.purpose != RoundPurpose::Check {
-            self.add_gap(partition, next..log_start, GapCause::Deleted);
+            self.positions.add_gap(partition, next..log_start, GapCause::Deleted);
         }
         Ok(next.max(log_start))
     }
@@ -181,7 +188,7 @@ impl ExportRound {
             // The damage has come after the export of its records.
             _ if damage.start < next && damage.end <= next => return Ok(Some(next)),
             RoundPurpose::Export { skips_damage: true } if damage.end > next => {
-                self.add_gap(partition, next..damage.end, GapCause::Damaged);
+                self.positions.add_gap(partition, next..damage.end, GapCause::Damaged);
                 return Ok(Some(damage.end));
             }
             RoundPurpose::Export { .. } => {
@@ -238,16 +245,6 @@ impl ExportRound {
             }
             _ => Ok(()),
         }
-    }
-
-    fn add_gap(&mut self, partition: i32, offsets: Range<i64>, reason: GapCause) {
-        let Range { start, end } = offsets;
-        let position = self.positions.partitions.entry(partition).or_default();
-        assert!(position.next == start && start < end, "a gap begins at the position");
-        position.next = end;
-        position.last = None;
-        let history = self.positions.history;
-        self.positions.gaps.push(TableGap { history, partition, start, end, reason });
     }
 
     fn diverged(&self, partition: i32, cause: &str) -> Finding {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use thalweg_client::{ErrorCode, StartAt};
 use thalweg_operations::topics::{ChosenTopics, TopicRegex};
 use thalweg_operations::{Failure, FailureKind};
@@ -22,29 +23,41 @@ pub(super) async fn export_topics(
     resources: Arc<ExportResources>,
     mut topics: BTreeSet<String>,
     pattern: Option<TopicRegex>,
-    mut from: StartAt,
+    mut from: Option<StartAt>,
 ) -> Result<(), Failure> {
     let mut tables = JoinSet::new();
     let awaits_topic = pattern.is_some();
-    let start = |topic, from| {
-        TableExporter::run(Arc::clone(&resources), ExportJob { topic, from, awaits_topic })
+    let start = |topic: String, from| {
+        let job = ExportJob { topic: topic.clone(), from, awaits_topic };
+        TableExporter::run(Arc::clone(&resources), job).map(|()| topic)
     };
     for topic in &topics {
         tables.spawn(start(topic.clone(), from));
     }
     if let Some(pattern) = pattern {
+        // A topic without a table has appeared since the first run, so all its records are new.
+        if from.is_some() && resources.tables.names().await?.iter().any(|it| pattern.matches(it)) {
+            from = None;
+            let reason = "the pattern has tables, so further tables begin at the first record";
+            resources.note(format!("note: {reason}, and not at --from")).await;
+        }
         let pattern = ChosenTopics::Matching { pattern, excluded: Vec::new() };
         while let Some(listed) = matching(&resources, &pattern).await? {
+            // A stopped table starts again. If none runs, the process ends, so that its
+            // supervisor starts it with the current credentials.
+            let had_tables = !tables.is_empty();
+            while let Some(ended) = tables.try_join_next() {
+                topics.remove(&ended.map_err(Failure::from_error)?);
+            }
+            if had_tables && tables.is_empty() {
+                break;
+            }
             for topic in listed {
                 if topics.insert(topic.clone()) {
                     tables.spawn(start(topic, from));
                 }
             }
-            // All records of a topic that appears later are new.
-            from = StartAt::Earliest;
-            while let Some(ended) = tables.try_join_next() {
-                ended.map_err(Failure::from_error)?;
-            }
+            from = None;
             if !resources.options.follow || !pause(&resources).await {
                 break;
             }

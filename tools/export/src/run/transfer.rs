@@ -5,6 +5,7 @@
 //!     fetches            ->    encodes        ->    stores and commits
 //! ```
 
+use std::mem;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,17 +16,18 @@ use thalweg_client::{
     OnCorrupt, OnOutOfRange, PartitionIndex, PartitionRange, StartAt,
 };
 use thalweg_operations::clock::wall_clock;
+use thalweg_operations::values::printable;
 use thalweg_operations::{Failure, FailureKind, Reservation};
 use thalweg_verdicts::Finding;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::yield_now;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::logs::refusal;
 use super::resources::{Addition, ExportEvent, ExportResources};
 use super::round::ExportRound;
 use crate::columns::Columns;
-use crate::maintenance::maintain;
+use crate::maintenance::{is_due, maintain};
 use crate::positions::{LastRecord, Positions};
 use crate::rows::{FinishedRows, Rows, RowsError, SchemaSource};
 use crate::table::{Commit, Table};
@@ -38,6 +40,9 @@ const HELD_BYTES_MIN: usize = 4 << 20;
 /// A shorter round would spend most of its time on its start.
 const READING_TIME_MIN: Duration = Duration::from_secs(1);
 
+/// After this time, a round ends if another waits for its turn.
+const TURN_TIME: Duration = Duration::from_secs(3);
+
 const PREFETCH_BYTES_MAX: usize = 12 << 20;
 const FETCH_BYTES_MAX: usize = 4 << 20;
 
@@ -46,7 +51,7 @@ const FETCH_BYTES_MAX: usize = 4 << 20;
 pub(super) enum RoundEnd {
     /// All offsets were read, except those behind this damage.
     Complete(Vec<Finding>),
-    /// The interval has ended, the run is stopping, or another writer has committed.
+    /// The interval or the turn has ended, the run is stopping, or another writer has committed.
     Unfinished,
 }
 
@@ -82,13 +87,22 @@ struct Load {
 pub(super) struct ExportedTable {
     pub(super) table: Table,
     pub(super) positions: Positions,
-    /// The last warning about the group or about maintenance, which is not repeated.
-    warning: String,
+    /// Only the first of consecutive failures causes a warning.
+    has_group_failed: bool,
+    has_maintenance_failed: bool,
+    /// Whether the user has seen the error of an undecoded row.
+    has_shown_error: bool,
 }
 
 impl ExportedTable {
     pub(super) fn new(table: Table) -> Result<Self, Failure> {
-        Ok(Self { positions: Positions::of(&table)?, table, warning: String::new() })
+        Ok(Self {
+            positions: Positions::of(&table)?,
+            table,
+            has_group_failed: false,
+            has_maintenance_failed: false,
+            has_shown_error: false,
+        })
     }
 
     /// Runs a round that reads these ranges.
@@ -100,11 +114,10 @@ impl ExportedTable {
         ranges: Vec<PartitionRange>,
     ) -> Result<RoundEnd, Failure> {
         let _turn = tokio::select! {
-            turn = resources.reading_rounds.acquire() => turn,
+            turn = resources.turn() => turn,
             () = resources.stop.cancelled() => return Ok(RoundEnd::Unfinished),
         };
-        let subject = round.positions().value_schema.as_deref();
-        let source = SchemaSource::new(resources.decoder.clone(), subject).await?;
+        let source = self.schema_source(resources, &round).await?;
         let columns = Columns::of_table(self.table.metadata())?;
         let (loads, mut receiver) = mpsc::channel(1);
         let reader = RoundReader {
@@ -153,6 +166,7 @@ impl ExportedTable {
         change.properties = positions.to_properties();
         let mut addition = Addition { topic: self.table.name().to_owned(), ..Addition::default() };
         if let Some(rows) = rows {
+            self.check_decoding(resources, rows).await?;
             for file in &rows.files {
                 let describe = |path| file.data_file(path);
                 self.table.add_file(&mut change, file.bytes.clone(), describe).await?;
@@ -181,7 +195,7 @@ impl ExportedTable {
     }
 
     async fn move_to(&mut self, resources: &ExportResources, positions: Positions, rows: Addition) {
-        let gaps = positions.gaps.get(self.positions.gaps.len()..).unwrap_or_default().to_vec();
+        let gaps = positions.gaps_since(&self.positions);
         self.positions = positions;
         if rows.rows > 0 || !gaps.is_empty() {
             resources.report(ExportEvent::Added(Addition { gaps, ..rows })).await;
@@ -196,33 +210,76 @@ impl ExportedTable {
             let partition = PartitionIndex::new(partition);
             offsets.push(CommitOffset::new(self.table.name(), partition, position.next));
         }
-        if let Err(error) = resources.client.admin().commit_group_offsets(group, offsets).await {
+        let copied = resources.client.admin().commit_group_offsets(group, offsets).await;
+        let had_failed = mem::replace(&mut self.has_group_failed, copied.is_err());
+        if !had_failed && let Err(error) = copied {
             let what = format!("the group {group} does not show the progress");
-            self.warn(resources, what, error.into()).await;
+            self.warn(resources, &what, error.into()).await;
         }
     }
 
     async fn maintain(&mut self, resources: &ExportResources) -> Commit {
-        if resources.stop.is_cancelled() {
+        if resources.stop.is_cancelled() || !is_due(self.table.version()) {
             return Commit::Done;
         }
-        match maintain(&mut self.table, wall_clock()).await {
+        let maintained = maintain(&mut self.table, wall_clock()).await;
+        let had_failed = mem::replace(&mut self.has_maintenance_failed, maintained.is_err());
+        match maintained {
             Ok(commit) => commit,
             Err(failure) => {
-                let what = "small files are not merged, or old files not deleted".to_owned();
-                self.warn(resources, what, failure).await;
+                if !had_failed {
+                    let what = "small files are not merged, or old files not deleted";
+                    self.warn(resources, what, failure).await;
+                }
                 // Its commit may have taken effect, so the next round reads the pointer first.
                 Commit::Conflict
             }
         }
     }
 
-    async fn warn(&mut self, resources: &ExportResources, what: String, cause: Failure) {
-        if self.warning != what {
-            let topic = self.table.name();
-            resources.note(format!("warning: {topic}: {what}: {}", cause.into_text())).await;
-            self.warning = what;
+    /// Looks up the latest version of the schema for plain JSON.
+    async fn schema_source(
+        &self,
+        resources: &ExportResources,
+        round: &ExportRound,
+    ) -> Result<SchemaSource, Failure> {
+        let subject = round.positions().value_schema.as_deref().filter(|_| !round.is_check());
+        let is_remembered = subject == self.positions.value_schema.as_deref();
+        match SchemaSource::new(resources.decoder.clone(), subject).await {
+            Err(RowsError::Failed(mistake @ Failure::Usage(_))) if is_remembered => {
+                let cause = mistake.without_hints().into_text();
+                Err(Failure::failed(format!("the table remembers {cause}")).with_hint(
+                    "register it again, name another subject, or add `--value-schema off`",
+                ))
+            }
+            source => Ok(source?),
         }
+    }
+
+    /// Tells the user why rows are undecoded. Refuses the first rows of a table if their schemas
+    /// seem to be in a registry that the user has forgotten to name.
+    async fn check_decoding(
+        &mut self,
+        resources: &ExportResources,
+        rows: &FinishedRows,
+    ) -> Result<(), Failure> {
+        let Some(cause) = rows.first_error.as_deref().map(printable) else { return Ok(()) };
+        let is_first = self.table.totals().rows == 0;
+        if is_first && rows.has_other_registry && !resources.options.is_registry_chosen {
+            return Err(Failure::failed(format!("no row was added, because {cause}"))
+                .with_hint("name the producer's registry with `--schema-registry URL`")
+                .with_hint("`--schema-registry cluster` accepts undecoded rows"));
+        }
+        if !mem::replace(&mut self.has_shown_error, true) {
+            let topic = self.table.name();
+            resources.note(format!("warning: {topic}: a row is undecoded: {cause}")).await;
+        }
+        Ok(())
+    }
+
+    async fn warn(&self, resources: &ExportResources, what: &str, cause: Failure) {
+        let topic = self.table.name();
+        resources.note(format!("warning: {topic}: {what}: {}", cause.into_text())).await;
     }
 }
 
@@ -286,6 +343,7 @@ impl RoundReader<'_> {
         let resources = self.resources;
         let interval = sleep(resources.options.interval.max(READING_TIME_MIN));
         tokio::pin!(interval);
+        let turn_end = Instant::now() + TURN_TIME;
         loop {
             let Some(consumer) = &mut self.consumer else { return Ok(true) };
             // A round that ends without a row would be repeated for ever.
@@ -304,6 +362,9 @@ impl RoundReader<'_> {
             if self.is_full().await {
                 self.follow_consumer()?;
                 self.send_load().await.map_err(ReadError::Fatal)?;
+            }
+            if has_rows && resources.has_waiting_rounds() && Instant::now() >= turn_end {
+                return Ok(false);
             }
             // Encoding never waits, and the writer and the consumer need this thread, too.
             yield_now().await;
@@ -401,13 +462,13 @@ impl RoundReader<'_> {
 
     /// Waits for the previous commit, and passes the rows on unless nothing has changed.
     async fn send_load(&mut self) -> Result<(), Failure> {
-        if *self.round.positions() == self.sent {
+        if self.round.is_check() || *self.round.positions() == self.sent {
             assert_eq!(self.rows.count(), 0, "rows move the positions");
             return Ok(());
         }
         self.sent = self.round.positions().clone();
         let rows = self.rows.finish()?;
-        let mut memory = std::mem::replace(&mut self.memory, self.resources.memory.reservation());
+        let mut memory = mem::replace(&mut self.memory, self.resources.memory.reservation());
         _ = memory.try_resize(rows.files.iter().map(|file| file.bytes.len()).sum());
         let writer = Arc::clone(&self.writer).acquire_owned().await.expect("it is never closed");
         let load = Load { rows, positions: self.sent.clone(), _memory: memory, _writer: writer };

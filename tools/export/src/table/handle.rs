@@ -7,18 +7,19 @@ use bytes::Bytes;
 use iceberg::spec::{
     DataFile, MAIN_BRANCH, ManifestFile, Operation, Schema, SchemaRef, Snapshot, TableMetadata,
 };
-use parquet::arrow::arrow_reader::{ParquetRecordBatchReader, ParquetRecordBatchReaderBuilder};
+use parquet::arrow::arrow_reader::ParquetRecordBatchReader;
 use thalweg_tiering::ObjectListing;
 use tokio::sync::OnceCell;
 
 use super::catalog::ForeignCatalog;
 use super::change::{Change, Commit};
+use super::decoding::batches;
 use super::error::TableError;
 use super::folder::StoreFolder;
 use super::manifests::{TableFile, read_files, read_list};
 use super::names::{DATA_FOLDER, DATA_SUFFIX, METADATA_FOLDER, file_name, version_of};
 use super::snapshot::{TOTAL_BYTES, TOTAL_FILES, TOTAL_ROWS, total};
-use super::version::{COMMIT_PROPERTY, TableVersion};
+use super::version::{COMMIT_PROPERTY, SEQUENCE_PROPERTY, TableVersion};
 use super::{pointer, snapshot};
 
 /// A commit is repeated if the owner of a foreign catalog has changed the table meanwhile.
@@ -160,7 +161,7 @@ impl Table {
                 }
             }
         };
-        if outcome == Commit::Conflict && self.has_lost(change) {
+        if outcome == Commit::Conflict && !self.is_foreign() && self.has_lost(change) {
             // After an error, the next maintenance deletes the rest.
             drop(self.delete_files_of(change).await);
         }
@@ -172,6 +173,10 @@ impl Table {
         let metadata = self.metadata();
         let mut properties = change.properties.clone();
         properties.insert(COMMIT_PROPERTY.to_owned(), change.id.text.clone());
+        if self.is_foreign() {
+            properties
+                .insert(SEQUENCE_PROPERTY.to_owned(), metadata.next_sequence_number().to_string());
+        }
         let mut builder = metadata.clone().into_builder(Some(self.metadata_location().to_owned()));
         builder = builder.set_properties(properties)?;
         let mut schema = SchemaRef::clone(self.schema());
@@ -254,9 +259,7 @@ impl Table {
     /// owner of a foreign catalog has only marked as deleted.
     pub async fn rows(&self, file: &TableFile) -> Result<ParquetRecordBatchReader, TableError> {
         let path = file.data.file_path();
-        let builder = ParquetRecordBatchReaderBuilder::try_new(self.read(path).await?);
-        let reader = builder.and_then(ParquetRecordBatchReaderBuilder::build);
-        reader.map_err(|error| TableError::damaged(path, error))
+        batches(self.read(path).await?, None).map_err(|error| TableError::damaged(path, error))
     }
 
     pub async fn list(&self, folder: &str) -> Result<ObjectListing, TableError> {

@@ -15,6 +15,7 @@
 
 mod catalog;
 mod change;
+mod decoding;
 mod error;
 mod folder;
 mod handle;
@@ -29,8 +30,10 @@ mod version;
 
 pub use catalog::CatalogOptions;
 pub use change::{Change, Commit};
+pub(crate) use decoding::batches;
 pub use error::TableError;
 pub use handle::{Table, Totals};
 pub use manifests::TableFile;
+pub(crate) use names::file_name;
 pub use names::{DATA_FOLDER, METADATA_FOLDER, version_of};
 pub use tables::Tables;

@@ -60,6 +60,6 @@ pub fn version_of(name: &str) -> Option<u64> {
     version.parse().ok().filter(|_| is_ours)
 }
 
-pub(super) fn file_name(path: &str) -> &str {
+pub(crate) fn file_name(path: &str) -> &str {
     path.rsplit_once('/').map_or(path, |(_, name)| name)
 }

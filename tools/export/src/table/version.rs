@@ -1,5 +1,6 @@
 //! One version of a table, as a reader or a commit has found it.
 
+use std::iter::successors;
 use std::sync::Arc;
 
 use iceberg::spec::{FormatVersion, TableMetadata};
@@ -10,6 +11,9 @@ use super::error::TableError;
 /// The property with the id of the last change that an exporter has committed. Other programs keep
 /// it, whatever they merge or expire.
 pub(super) const COMMIT_PROPERTY: &str = "thalweg.commit";
+
+/// In a foreign catalog, the property with the sequence number of an exporter's last snapshot.
+pub(super) const SEQUENCE_PROPERTY: &str = "thalweg.sequence-number";
 
 #[derive(Clone)]
 pub(super) struct TableVersion {
@@ -39,7 +43,8 @@ impl TableVersion {
         }
     }
 
-    /// Refuses the table of another program, and a format that the exporter does not write.
+    /// Refuses the table of another program, a format that the exporter does not write, and a
+    /// rollback.
     pub(super) fn checked(self) -> Result<Self, TableError> {
         let location = self.metadata.location();
         if !self.metadata.properties().contains_key(COMMIT_PROPERTY) {
@@ -49,6 +54,24 @@ impl TableVersion {
             let problem = "was upgraded from Iceberg's format 2, the only one that the exporter writes; export to a new table";
             return Err(TableError::invalid(location, problem));
         }
+        if self.is_rolled_back() {
+            let problem = "was rolled back, and lacks rows that were exported; make the exporter's last snapshot current again, or export to a new table";
+            return Err(TableError::invalid(location, problem));
+        }
         Ok(self)
+    }
+
+    /// Whether the ancestors of the current snapshot pass over an exporter's last snapshot. A
+    /// rollback keeps the properties, so the export would continue behind the lost rows.
+    fn is_rolled_back(&self) -> bool {
+        let stored = self.metadata.properties().get(SEQUENCE_PROPERTY);
+        let Some(ours) = stored.and_then(|text| text.parse::<i64>().ok()) else { return false };
+        let Some(current) = self.metadata.current_snapshot() else { return true };
+        let ancestors = successors(Some(current), |snapshot| {
+            let parent = self.metadata.snapshot_by_id(snapshot.parent_snapshot_id()?)?;
+            (parent.sequence_number() < snapshot.sequence_number()).then_some(parent)
+        });
+        let mut numbers = ancestors.map(|snapshot| snapshot.sequence_number());
+        numbers.find(|number| *number <= ours).is_some_and(|number| number < ours)
     }
 }

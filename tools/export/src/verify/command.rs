@@ -11,7 +11,8 @@ use thalweg_operations::values::{count, grouped};
 use super::comparison::{RowDifference, TableComparison, TableVerifier};
 use crate::destination::ChosenTables;
 use crate::positions::Positions;
-use crate::rows::SchemaSource;
+use crate::registry::{OFF, other_registry};
+use crate::rows::{RowsError, SchemaSource};
 
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArgs {
@@ -30,7 +31,18 @@ impl VerifyArgs {
         let visited = self.tables.visit(async |table| {
             let positions = Positions::of(&table)?;
             let subject = self.value_schema.as_ref().or(positions.value_schema.as_ref());
-            let source = SchemaSource::new(decoder.clone(), subject.map(String::as_str)).await?;
+            let registry = positions.schema_registry.as_deref().filter(|it| *it != OFF);
+            if registry.is_some() && !self.registry.is_given() {
+                return Err(other_registry(registry));
+            }
+            let source = match SchemaSource::new(decoder.clone(), subject.map(String::as_str)).await
+            {
+                // The subject is gone, but each row names its schema.
+                Err(RowsError::Failed(Failure::Usage(_))) if self.value_schema.is_none() => {
+                    SchemaSource::new(decoder.clone(), None).await?
+                }
+                source => source?,
+            };
             // Each row counts once in the table, and once in the topic.
             let progress = if console.errors_are_terminal() {
                 ProgressBar::new(2 * table.totals().rows)

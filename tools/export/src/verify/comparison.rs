@@ -171,14 +171,15 @@ impl<'a> TableVerifier<'a> {
             }
             is_repeated
         });
-        let mut rows = rows.into_iter().peekable();
+        let stored_id = |offset| rows[rows.binary_search_by_key(&offset, |row| row.0).ok()?].2;
+        let mut rows = rows.iter().copied().peekable();
         let mut without_record = Vec::new();
         let client = self.client;
         read(client, log, offsets, Isolation::ReadCommitted, async |records| {
-            let expected = self.expected.expected(log.partition, records).await?;
+            let expected = self.expected.expected(log.partition, records, stored_id).await?;
             for (record, expected) in records.iter().zip(expected) {
                 let offset = record.offset.get();
-                while let Some((earlier, _)) = rows.next_if(|row| row.0 < offset) {
+                while let Some((earlier, ..)) = rows.next_if(|row| row.0 < offset) {
                     without_record.push(earlier);
                 }
                 let digest = rows.next_if(|row| row.0 == offset).map(|row| row.1);
@@ -259,5 +260,5 @@ async fn read(
 
 fn temporary_failure(error: &io::Error) -> Failure {
     Failure::failed(format!("cannot sort the rows in a temporary file: {error}"))
-        .with_hint("TMPDIR names its folder, which needs 16 bytes for each row")
+        .with_hint("TMPDIR names its folder, which needs 24 bytes for each row")
 }

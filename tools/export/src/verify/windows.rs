@@ -1,4 +1,4 @@
-//! Keeps the offsets and digests of rows in a temporary file, with 16 bytes for each row.
+//! Keeps the offsets and digests of rows in a temporary file, with 24 bytes for each row.
 //!
 //! A *window* is a range of offsets in one partition whose rows fit into memory.
 
@@ -15,10 +15,10 @@ const WINDOW_OFFSETS: i64 = 1 << 20;
 /// The rows are written once so many have been added.
 const PENDING_MAX: usize = 1 << 19;
 
-const ROW_BYTES: usize = 16;
+const ROW_BYTES: usize = 24;
 
-/// The offset and the digest of a row.
-pub(super) type RowDigest = (i64, u64);
+/// The offset, the digest and the schema's id of a row.
+pub(super) type RowDigest = (i64, u64, Option<u32>);
 
 pub(super) struct RowWindows {
     file: File,
@@ -51,14 +51,13 @@ impl RowWindows {
         for &(position, size) in parts.into_iter().flatten() {
             let mut bytes = vec![0; size];
             self.file.read_exact_at(&mut bytes, position)?;
-            let pairs = bytes.as_chunks().0.as_chunks().0.iter();
-            rows.extend(
-                pairs.map(|&[offset, digest]| {
-                    (i64::from_le_bytes(offset), u64::from_le_bytes(digest))
-                }),
-            );
+            let triples = bytes.as_chunks().0.as_chunks().0.iter();
+            rows.extend(triples.map(|&[offset, digest, id]| {
+                let id = u32::try_from(i64::from_le_bytes(id)).ok();
+                (i64::from_le_bytes(offset), u64::from_le_bytes(digest), id)
+            }));
         }
-        rows.retain(|(offset, _)| offsets.contains(offset));
+        rows.retain(|(offset, ..)| offsets.contains(offset));
         rows.sort_unstable();
         Ok(rows)
     }
@@ -71,6 +70,7 @@ impl RowWindows {
             for row in rows {
                 bytes.extend(row.offset.to_le_bytes());
                 bytes.extend(row.digest.to_le_bytes());
+                bytes.extend(row.schema_id.map_or(-1, i64::from).to_le_bytes());
             }
             self.file.write_all(&bytes)?;
             self.parts.entry(window(&rows[0])).or_default().push((self.file_bytes, bytes.len()));
@@ -100,11 +100,13 @@ mod tests {
         let border = WINDOW_OFFSETS;
         let mut stored = RowWindows::new().unwrap();
         for (partition, offset) in [(0, border + 1), (1, border), (0, 7), (0, border), (0, 2)] {
-            stored.add(StoredRow { history: 0, partition, offset, digest: 9 }).unwrap();
+            stored
+                .add(StoredRow { history: 0, partition, offset, digest: 9, schema_id: None })
+                .unwrap();
             stored.flush().unwrap();
         }
         let rows: Vec<_> =
             windows(5..2 * border).map(|window| stored.rows(0, &window).unwrap()).collect();
-        assert_eq!(rows, [vec![(7, 9)], vec![(border, 9), (border + 1, 9)]]);
+        assert_eq!(rows, [vec![(7, 9, None)], vec![(border, 9, None), (border + 1, 9, None)]]);
     }
 }

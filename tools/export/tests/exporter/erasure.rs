@@ -1,6 +1,8 @@
 //! `export erase`, after `thalweg erase`. The unit tests search the files for erased values.
 
+use rustix::process::Signal;
 use serde_json::json;
+use thalweg_harness::until_blocking;
 
 use crate::lake::{Lake, texts};
 
@@ -75,4 +77,35 @@ fn key_with_a_schema_is_erased_by_its_text() {
     lake.export("erase orders --key ann --yes").failed(1, &["still has a matching record"]);
     lake.export("erase orders --key ann --yes --without-topic").good();
     assert_eq!(lake.texts("orders"), ["second"]);
+}
+
+#[test]
+fn erasure_exports_with_the_registry_of_the_table() {
+    let lake = Lake::start(1);
+    lake.export("run orders").good();
+    let add = ["schema", "add", "orders-value", "-", "--format", "avro"];
+    lake.broker.run_with(&add, br#""string""#).good();
+    let produce = ["produce", "orders", "--value-schema", "orders-value"];
+    lake.broker.run_with(&produce, b"\"typed\"\n").good();
+    lake.export("erase orders --key ann --yes --schema-registry off").good();
+    // Without its schema, the value would be text.
+    assert_eq!((lake.rows("orders").len(), lake.texts("orders").len()), (1, 0));
+}
+
+#[test]
+fn group_shows_the_rows_that_an_erasure_has_exported() {
+    let lake = Lake::start(1);
+    let mut follower = lake.follow("log", "orders");
+    lake.produce("orders", 0..1);
+    // A follower that is paused within its commit would hold the lock of the folder.
+    follower.await_line("added 1 row");
+    follower.process.signal(Signal::STOP).unwrap();
+    lake.produce("orders", 1..5);
+    lake.export("erase orders --key ann --yes").good();
+    follower.process.signal(Signal::CONT).unwrap();
+    follower.await_line("stands by");
+    until_blocking("the waiting exporter copies the positions", || {
+        lake.thalweg("group describe export.lake --output json").json()["lag_records"] == 0
+    });
+    assert_eq!(follower.stop(), Some(0), "{}", follower.log());
 }

@@ -30,8 +30,14 @@ fn deleted_records_become_a_gap() {
     lake.export("run orders").good();
     assert_eq!(lake.export("status --output json").good().json()["gaps"], gaps);
     assert!(lake.export("verify").good().stdout.contains("gap: orders:0 from offset 5 to 11"));
+    lake.produce("orders", 20..25);
+    lake.thalweg("topic delete-records orders --before 22 --yes");
+    let erased = lake.export("erase orders 0/0 --yes").failed(1, &["has a new gap"]);
+    assert!(erased.stdout.starts_with("complete: erased 1 row"), "{erased:?}");
+
     fs::remove_dir_all(lake.path("lake")).unwrap();
-    lake.export("run orders --from 10").failed(1, &["from offset 10 to 11"]);
+    lake.export("file orders --from 10").failed(1, &["the file would be incomplete"]);
+    lake.export("run orders --from 10").failed(1, &["from offset 10 to 21"]);
 }
 
 #[test]
@@ -104,5 +110,19 @@ fn failing_registry_leaves_no_row_undecoded() {
     let forbidden = format!("run orders --follow --schema-registry http://{address}");
     lake.export(&forbidden).failed(1, &["needs `describe`"]);
 
-    assert_eq!(lake.export("run orders").good().stdout, "orders: added 1 row\n");
+    lake.export("run orders").failed(1, &["was written with `--schema-registry http://"]);
+    lake.export("erase orders --key a --yes").failed(1, &["name that registry again"]);
+    let changed = lake.export("run orders --schema-registry cluster").good();
+    assert_eq!(changed.stdout, "orders: added 1 row\n");
+}
+
+#[test]
+fn first_rows_need_a_registry_that_knows_their_ids() {
+    let lake = Lake::start(1);
+    lake.broker.run_with(&["produce", "orders"], b"\0\0\0\0\x07elsewhere\n").good();
+    lake.export("run orders").failed(1, &["has no schema 7", "--schema-registry URL"]);
+    assert_eq!(lake.rows("orders"), []);
+    let accepted = lake.export("run orders --schema-registry cluster");
+    accepted.failed(0, &["a row is undecoded: the cluster's registry has no schema 7"]);
+    assert_eq!(lake.rows("orders").len(), 1);
 }

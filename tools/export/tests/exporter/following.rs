@@ -1,6 +1,8 @@
 //! Runs with `--follow`: new topics, outages, and a standby.
 
-use thalweg_harness::until_blocking;
+use std::fs;
+
+use thalweg_harness::{until_blocking, wait};
 
 use crate::lake::Lake;
 
@@ -63,4 +65,26 @@ fn standby_takes_over_after_a_kill() {
     followers[standby].await_line("takes over");
     assert_eq!(followers[standby].stop(), Some(0));
     lake.export("verify").good();
+}
+
+#[test]
+fn pattern_retries_stopped_tables_and_ends_with_the_last() {
+    let lake = Lake::start(1);
+    lake.thalweg("topic create orders.blocked -p 1");
+    let blocked = lake.path("lake/orders.blocked");
+    fs::create_dir_all(&blocked).unwrap();
+    fs::write(blocked.join("other.txt"), "a file of another program").unwrap();
+    for topic in ["orders", "orders.blocked"] {
+        lake.produce(topic, 0..3);
+    }
+    let mut follower = lake.follow("log", "--pattern orders.*");
+    follower.await_line("error: orders.blocked");
+    fs::remove_file(blocked.join("other.txt")).unwrap();
+    for topic in ["orders", "orders.blocked"] {
+        lake.await_texts(topic, 0..3);
+    }
+    for topic in ["orders", "orders.blocked"] {
+        fs::write(lake.path(&format!("lake/{topic}/metadata/version-hint.text")), "bad").unwrap();
+    }
+    assert_eq!(wait(&mut follower.process).code(), Some(1), "{}", follower.log());
 }

@@ -35,6 +35,37 @@ fn older_copy_of_a_log_needs_a_new_history() {
     }
     let verified = lake.export("verify --output json").good().json();
     assert_eq!([&verified["matching"], &verified["earlier"]], [10, 10]);
+    lake.export("erase orders 0/7 --yes").failed(2, &["positions need --history"]);
+    lake.export("erase orders 0/7 --yes --history 0").good();
+    assert_eq!(lake.texts("orders"), [texts(0..7), texts(8..20)].concat());
+}
+
+#[test]
+fn new_history_continues_the_healthy_partitions() {
+    let mut lake = Lake::start(2);
+    let produce = |lake: &Lake, partition, numbers| {
+        let lines = texts(numbers).join("\n");
+        lake.broker.run_with(&["produce", "orders", "-p", partition], lines.as_bytes()).good();
+    };
+    produce(&lake, "0", 0..3);
+    assert_eq!(lake.broker.stop(), 0);
+    copy_folder(&lake.path("data"), &lake.path("copy"));
+    lake.broker = lake.broker.restart();
+    produce(&lake, "1", 3..6);
+    lake.export("run orders").good();
+    lake.broker.kill();
+    fs::remove_dir_all(lake.path("data")).unwrap();
+    fs::rename(lake.path("copy"), lake.path("data")).unwrap();
+    lake.broker = lake.broker.restart();
+
+    produce(&lake, "0", 6..9);
+    produce(&lake, "1", 9..11);
+    lake.export("run orders --new-history --from end --follow").failed(2, &["--follow"]);
+    let ran = lake.export("run orders --new-history --from end --output json").good();
+    let gap = json!({ "history": 1, "partition": 1, "start": 0, "end": 2, "reason": "skipped" });
+    assert_eq!(ran.json()["gaps"], json!([gap]));
+    assert_eq!(lake.texts("orders"), texts(0..9));
+    lake.export("verify").good();
 }
 
 #[test]

@@ -45,6 +45,12 @@ fn start_applies_only_to_a_new_table() {
     assert_eq!(lake.texts("orders.late"), texts(10..12));
     assert_eq!(lake.export("verify --output json").good().json_lines().len(), 2);
     lake.thalweg("group describe export.both");
+
+    lake.export("run orders --from beginning").failed(0, &["--from does not apply"]);
+    lake.thalweg("topic create orders.new -p 1");
+    lake.produce("orders.new", 0..3);
+    lake.export("run --pattern orders.* --from end").good();
+    assert_eq!(lake.texts("orders.new"), texts(0..3));
 }
 
 #[test]
@@ -60,6 +66,18 @@ fn table_remembers_its_value_schema() {
     produce().good();
     assert_eq!(lake.export("run orders").good().stdout, expected);
     assert_eq!(lake.export("verify --output json").good().json()["matching"], 4);
+
+    let schema = br#"{"type": "object", "properties": {"total": {"type": "number"}}}"#;
+    lake.broker.run_with(&["schema", "add", "order", "-", "--format", "json"], schema).good();
+    produce().good();
+    assert_eq!(lake.export("run orders").good().stdout, expected);
+    assert_eq!(lake.export("verify --output json").good().json()["matching"], 6);
+    lake.thalweg("schema delete order --yes");
+    produce().good();
+    lake.export("run orders").failed(1, &["the table remembers", "--value-schema off"]);
+    assert_eq!(lake.export("verify --output json").good().json()["matching"], 6);
+    let unset = lake.export("run orders --value-schema off").good();
+    assert_eq!(unset.stdout, "orders: added 2 rows\n");
 }
 
 #[test]

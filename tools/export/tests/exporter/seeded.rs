@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_client::admin::DeleteTopic;
-use thalweg_client::{Client, CommitOffset, NewTopic, Producer, Record, StartAt};
+use thalweg_client::{Client, CommitOffset, NewTopic, Producer, Record};
 use thalweg_export::run::{ExportEvent, ExportJob, ExportOptions, ExportResources, TableExporter};
 use thalweg_export::table::Tables;
 use thalweg_harness::{assert_caught_by_any, number, until_async};
@@ -193,8 +193,7 @@ impl Scene {
         };
         let (resources, events) =
             ExportResources::new(self.client.clone(), self.tables(), Decoder::default(), options);
-        let job =
-            ExportJob { topic: self.topic.clone(), from: StartAt::Earliest, awaits_topic: false };
+        let job = ExportJob { topic: self.topic.clone(), from: None, awaits_topic: false };
         let task = tokio::spawn(TableExporter::run(Arc::clone(&resources), job));
         ExporterTask { resources, events, task }
     }

@@ -61,7 +61,7 @@ fn run(
 
 fn gaps(round: &ExportRound) -> Vec<(Range<i64>, &'static Code)> {
     let gaps = round.positions().gaps.iter();
-    gaps.map(|gap| (gap.start..gap.end, gap.finding("orders").code)).collect()
+    gaps.map(|gap| (gap.start..gap.end, gap.finding("orders").unwrap().code)).collect()
 }
 
 #[test]
@@ -114,6 +114,17 @@ fn other_topic_needs_an_equal_checksum() {
     for log in [healthy(), log(0..3, None), log(15..20, None)] {
         assert_eq!(check(log, &[]), Err(export::OTHER_TOPIC));
     }
+}
+
+#[test]
+fn mirror_may_have_deleted_one_of_the_last_records() {
+    let mut positions = plan("ours", EXPORT, healthy()).unwrap().0.positions().clone();
+    positions.partitions.insert(1, positions.position(0));
+    let logs = [healthy(), PartitionLog { partition: 1, ..log(12..12, None) }];
+    let (mut round, _) =
+        ExportRound::plan("orders", "theirs", RoundPurpose::Check, positions, &logs).unwrap();
+    round.admit(0, &[record(10, "last")]).unwrap();
+    assert_eq!(round.finish(), Ok(vec![]));
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! Commits to a foreign catalog.
 
 use iceberg::spec::{
-    MAIN_BRANCH, Operation, PrimitiveType, Snapshot, Summary, TableMetadata, TableMetadataBuilder,
+    MAIN_BRANCH, Operation, PrimitiveType, Snapshot, SnapshotReference, SnapshotRetention, Summary,
+    TableMetadata, TableMetadataBuilder,
 };
 use thalweg_safeguards::MutexExt;
 
@@ -16,19 +17,23 @@ fn tables_in(catalog: &MockCatalog, words: &[&str]) -> Tables {
     tables_of(&[&place, words].concat()).unwrap()
 }
 
-/// Adds a snapshot with the same rows, and expires all others.
-fn merge_and_expire(builder: TableMetadataBuilder, table: &TableMetadata) -> TableMetadataBuilder {
+/// Adds a snapshot with the same rows.
+fn merge(builder: TableMetadataBuilder, table: &TableMetadata) -> TableMetadataBuilder {
     let parent = table.current_snapshot().unwrap();
     let snapshot = Snapshot::builder()
         .with_snapshot_id(table.next_sequence_number())
         .with_parent_snapshot_id(Some(parent.snapshot_id()))
         .with_sequence_number(table.next_sequence_number())
-        .with_timestamp_ms(parent.timestamp_ms())
+        .with_timestamp_ms(table.last_updated_ms())
         .with_manifest_list(parent.manifest_list())
         .with_summary(Summary { operation: Operation::Replace, ..parent.summary().clone() })
         .build();
+    builder.set_branch_snapshot(snapshot, MAIN_BRANCH).unwrap()
+}
+
+fn merge_and_expire(builder: TableMetadataBuilder, table: &TableMetadata) -> TableMetadataBuilder {
     let earlier: Vec<_> = table.snapshots().map(|it| it.snapshot_id()).collect();
-    builder.set_branch_snapshot(snapshot, MAIN_BRANCH).unwrap().remove_snapshots(&earlier)
+    merge(builder, table).remove_snapshots(&earlier)
 }
 
 #[tokio::test]
@@ -58,6 +63,21 @@ async fn append_goes_on_top_of_the_owners_merge() {
     catalog.state.locked().change(merge_and_expire);
     assert!(!table.refresh().await.unwrap());
     assert_eq!(numbers(&tables).await, [0, 1]);
+}
+
+#[tokio::test]
+async fn rollback_is_refused_also_behind_a_later_snapshot() {
+    let catalog = MockCatalog::start().await;
+    let mut table = create(&tables_in(&catalog, &[])).await;
+    append(&mut table, 1).await;
+    let first = table.metadata().current_snapshot().unwrap().snapshot_id();
+    append(&mut table, 1).await;
+    let branch = SnapshotReference::new(first, SnapshotRetention::branch(None, None, None));
+    catalog.state.locked().change(|builder, _| builder.set_ref(MAIN_BRANCH, branch).unwrap());
+    let change = next_rows(&table, 1).await.unwrap();
+    assert!(table.commit(&change).await.unwrap_err().to_string().contains("rolled back"));
+    catalog.state.locked().change(merge);
+    assert!(table.refresh().await.unwrap_err().to_string().contains("rolled back"));
 }
 
 #[tokio::test]
