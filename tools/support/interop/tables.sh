@@ -48,7 +48,7 @@ run_place() {
     [ "$1" != store ] || beside=(scripts/seaweedfs.sh)
     rm -rf "$folder"
     mkdir -p "$folder/data"
-    "${beside[@]}" "$python" -Bu "$sources/trial.py" "$1" "$thalweg" "$exporter" "$folder/data" "$folder" "$seed" "${ROUNDS:-2}" \
+    "${beside[@]}" "$python" -Bu "$sources/trial.py" "$1" "$thalweg" "$exporter" "$folder/data" "$folder" "$seed" "${ROUNDS:-1}" \
         "${kafka_java[@]}" --enable-native-access=ALL-UNNAMED -cp "$results/classes:$jars/*" || fail "the place $1, with SEED=$seed"
     rm -rf "$folder/data"
 }

@@ -183,8 +183,9 @@ class Designer:
 
     def shape(self, depth: int) -> Shape:
         inner = self.leaf_or_record(depth)
+        kinds: list[Callable[[Shape], Shape]] = [Nullable, Array, self.language.map_of]
         for _ in range(self.random.randrange(3 if self.language.nests_freely else 2)):
-            kind = self.random.choice([Nullable, Array, self.language.map_of])
+            kind = self.random.choice(kinds)
             if kind is not Nullable or not isinstance(inner, Nullable):
                 inner = kind(inner)
         return inner

@@ -225,6 +225,9 @@ class Trial:
             catalog.send(topic)
         self.until("the owner has merged", lambda: catalog.output.read_text().split() == TOPICS)
 
+    def merges(self, topic: str) -> int:
+        return checks.count_merges(readers.pyiceberg_table(self.lake, topic))
+
     def write_through_faults(self) -> None:
         kinds = [self.kill_broker, self.pause_broker]
         kinds += [self.kill_exporter, self.pause_exporter, self.kill_both_exporters]
@@ -246,17 +249,16 @@ class Trial:
             self.readings.append((topic, self.duckdb.places(topic.name)))
             if self.catalog and step == len(faults) // 2:
                 self.merge_as_owner(self.catalog)
+        self.until("each table has had a merge", lambda: all(map(self.merges, TOPICS)))
         absent = [it.__name__ for it in kinds if not self.faults[it.__name__]]
         absent += [it for it in [*KINDS, "aborted"] if not self.writer.counts[it]]
         if absent:
             raise Failure(f"these never happened: {', '.join(absent)}")
 
-    def read_tables(self) -> int:
-        """Returns the number of merges."""
+    def read_tables(self) -> None:
         catalog = self.lake.catalog or f"http://{self.served_catalogs[0]}"
         log("reading with Java")
         java_rows = readers.java_rows(JAVA, catalog, self.lake, TOPICS)
-        merges = 0
         for topic in self.writer.topics:
             log(f"reading {topic.name}")
             table = readers.pyiceberg_table(self.lake, topic.name)
@@ -265,14 +267,10 @@ class Trial:
             checks.check_pyiceberg_rows(topic, table)
             checks.check_rows("DuckDB", topic, self.duckdb.rows(self.duckdb.table(topic.name)))
             checks.check_filters(self.duckdb, topic, self.random)
-            count = checks.count_merges(table)
-            # In a foreign catalog, only its owner merges.
-            if count == 0 or (self.catalog and count != 1):
-                raise Failure(f"the table {topic.name} has had {count} merges")
-            merges += count
+            if self.catalog and checks.count_merges(table) != 1:
+                raise Failure(f"not only the catalog's owner has merged the files of {topic.name}")
         for topic, places in self.readings:
             checks.check_earlier_reading(topic, places)
-        return merges
 
     def verify(self) -> None:
         matching = {it["topic"]: it["matching"] for it in self.export("verify")}
@@ -295,7 +293,8 @@ class Trial:
         self.writing.result()
         self.writer.leave_transaction_open()
         self.await_noted_rows()
-        merges = self.read_tables()
+        self.read_tables()
+        merges = sum(map(self.merges, TOPICS))
         self.writer.transactional.end_transaction(commits=False)
         for exporter in self.exporters:
             exporter.end(signal.SIGTERM, 0)
