@@ -35,14 +35,7 @@ pub(super) async fn export_topics(
         tables.spawn(start(topic.clone(), from));
     }
     if let Some(pattern) = pattern {
-        // A topic without a table has appeared since the first run, so all its records are new.
-        if from.is_some() && resources.tables.names().await?.iter().any(|it| pattern.matches(it)) {
-            from = None;
-            let reason = "the pattern has tables, so further tables begin at the first record";
-            resources.note(format!("note: {reason}, and not at --from")).await;
-        }
-        let pattern = ChosenTopics::Matching { pattern, excluded: Vec::new() };
-        while let Some(listed) = matching(&resources, &pattern).await? {
+        while let Some(listed) = matching(&resources, &pattern, &mut from).await? {
             // A stopped table starts again. If none runs, the process ends, so that its
             // supervisor starts it with the current credentials.
             let had_tables = !tables.is_empty();
@@ -73,11 +66,12 @@ pub(super) async fn export_topics(
 /// outage; `None` if it is stopped meanwhile.
 async fn matching(
     resources: &ExportResources,
-    pattern: &ChosenTopics,
+    pattern: &TopicRegex,
+    from: &mut Option<StartAt>,
 ) -> Result<Option<Vec<String>>, Failure> {
     let mut has_warned = false;
     loop {
-        let failure = match pattern.names(&resources.client.admin()).await {
+        let failure = match list(resources, pattern, from).await {
             Err(failure) if resources.options.follow => failure,
             names => return names.map(Some),
         };
@@ -95,6 +89,22 @@ async fn matching(
             return Ok(None);
         }
     }
+}
+
+/// Also drops `from` if the pattern has a table. A topic without one has then appeared since the
+/// first run, so all its records are new.
+async fn list(
+    resources: &ExportResources,
+    pattern: &TopicRegex,
+    from: &mut Option<StartAt>,
+) -> Result<Vec<String>, Failure> {
+    if from.is_some() && resources.tables.names().await?.iter().any(|it| pattern.matches(it)) {
+        *from = None;
+        let reason = "the pattern has tables, so further tables begin at the first record";
+        resources.note(format!("note: {reason}, and not at --from")).await;
+    }
+    let topics = ChosenTopics::Matching { pattern: pattern.clone(), excluded: Vec::new() };
+    topics.names(&resources.client.admin()).await
 }
 
 /// Returns false if the run is stopping.
