@@ -36,8 +36,13 @@ fn deleted_records_become_a_gap() {
     assert!(erased.stdout.starts_with("complete: erased 1 row"), "{erased:?}");
 
     fs::remove_dir_all(lake.path("lake")).unwrap();
-    lake.export("file orders --from 10").failed(1, &["the file would be incomplete"]);
     lake.export("run orders --from 10").failed(1, &["from offset 10 to 21"]);
+
+    // Only one of the partitions has lost that offset.
+    fs::remove_dir_all(lake.path("lake")).unwrap();
+    lake.thalweg("topic alter orders -p 2 --yes");
+    lake.broker.run_with(&["produce", "orders", "-p", "1"], &b"a\n".repeat(12)).good();
+    lake.export("file orders --from 10").failed(1, &["the file would be incomplete"]);
 }
 
 #[test]
@@ -119,7 +124,8 @@ fn failing_registry_leaves_no_row_undecoded() {
 #[test]
 fn first_rows_need_a_registry_that_knows_their_ids() {
     let lake = Lake::start(1);
-    lake.broker.run_with(&["produce", "orders"], b"\0\0\0\0\x07elsewhere\n").good();
+    let produce = ["produce", "orders", "--format", "bytes"];
+    lake.broker.run_with(&produce, b"\0\0\0\0\x07elsewhere\n").good();
     lake.export("run orders").failed(1, &["has no schema 7", "--schema-registry URL"]);
     assert_eq!(lake.rows("orders"), []);
     let accepted = lake.export("run orders --schema-registry cluster");
