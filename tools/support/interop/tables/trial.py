@@ -28,7 +28,7 @@ from writer import CHANGES, KINDS, PARTITIONS, Place, Topic, Writer
 
 PLACE, THALWEG, EXPORTER, WORK, RESULTS, SEED, ROUNDS, *JAVA = sys.argv[1:]
 TOPICS = [it.name for it in FORMATS]
-INTERVAL_SECONDS = 0.3
+INTERVAL_SECONDS = 0.5
 # From scripts/seaweedfs.sh. A broker would take these variables for settings.
 STORE = [
     os.environ.pop(f"THALWEG_TEST_S3_{it}", "") for it in ("URL", "ENDPOINT", "CREDENTIALS_FILE")
@@ -55,6 +55,7 @@ class Trial:
         self.programs: list[Program] = []
         self.writing: Future[None] | None = None
         self.faults: Counter[str] = Counter()
+        self.victims: list[int] = []
         self.readings: list[tuple[Topic, list[Place]]] = []
         self.addresses = [free_address() for _ in range(3)]
         self.http_addresses = [free_address() for _ in range(3)]
@@ -171,9 +172,15 @@ class Trial:
         return max(self.exporters, key=lambda it: it.output.stat().st_mtime_ns)
 
     def some_leader(self) -> tuple[str, int]:
-        """A topic, and the index of the broker that leads its first partition."""
+        """A topic, and the index of a broker that leads one of its partitions.
+
+        The leaders take turns, because a second fault puts a broker into quarantine for a while.
+        """
         topic = self.random.choice(TOPICS)
-        return topic, self.partitions(topic)[0]["leader"] - 1
+        leaders = [it["leader"] - 1 for it in self.partitions(topic)]
+        index = min(self.random.sample(leaders, len(leaders)), key=self.victims.count)
+        self.victims.append(index)
+        return topic, index
 
     def await_replicas(self) -> None:
         self.until(
@@ -192,11 +199,14 @@ class Trial:
         topic, index = self.some_leader()
         self.brokers[index].pause()
         self.until(
-            "the paused broker has lost its partition",
-            lambda: self.partitions(topic, without=index)[0]["leader"] not in (index + 1, None),
+            "the paused broker has lost its partitions",
+            lambda: all(
+                it["leader"] not in (index + 1, None) for it in self.partitions(topic, index)
+            ),
         )
         self.brokers[index].resume()
         self.await_replicas()
+        self.await_new_rows()
 
     def kill_exporter(self) -> None:
         exporter = self.working_exporter()
@@ -210,6 +220,7 @@ class Trial:
         exporter.pause()
         self.await_new_rows()
         exporter.resume()
+        self.await_new_rows()
 
     def kill_both_exporters(self) -> None:
         """After each start, both compete for the same records."""
@@ -218,6 +229,7 @@ class Trial:
                 exporter.kill()
                 exporter.start()
             time.sleep(self.random.uniform(1, 3) * INTERVAL_SECONDS)
+        self.await_new_rows()
 
     def merge_as_owner(self, catalog: Program) -> None:
         """The catalog's owner merges files and expires snapshots, while the exporters append."""
@@ -234,7 +246,8 @@ class Trial:
         faults = [it for _ in range(int(ROUNDS)) for it in self.random.sample(kinds, len(kinds))]
         changes = {len(faults) * step // 5: it for step, it in enumerate(CHANGES, 1)}
         self.until("each table has a commit", self.has_committed_to_all)
-        # The names of columns depend on the order in which a table meets the versions.
+        # The names of columns depend on the order in which a table meets the versions. So each
+        # fault also waits for new rows.
         self.await_new_rows()
         for step, fault in enumerate(faults):
             if step in changes:
@@ -244,7 +257,6 @@ class Trial:
             log(fault.__name__)
             fault()
             self.faults[fault.__name__] += 1
-            self.await_new_rows()
             topic = self.writer.topics[step % len(TOPICS)]
             self.readings.append((topic, self.duckdb.places(topic.name)))
             if self.catalog and step == len(faults) // 2:
