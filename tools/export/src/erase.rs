@@ -21,6 +21,7 @@ use crate::maintenance::{RowAddress, RowCondition, RowEraser};
 use crate::positions::Positions;
 use crate::registry::{OFF, registry_name};
 use crate::run::catch_up;
+use crate::status::lag;
 use crate::table::{Table, Tables};
 
 /// Options of `thalweg export erase`.
@@ -136,6 +137,9 @@ impl EraseArgs {
         }
         let are_keys_decoded = !eraser.has_undecoded_keys() || self.registry.is_off();
         self.print(&rows, are_keys_decoded && !eraser.has_further_rows(), console)?;
+        if self.dry_run && !self.without_topic {
+            note_lag(client, &table, console).await;
+        }
         if eraser.has_further_rows() {
             return Err(Failure::failed("further matching rows have arrived since the search")
                 .with_hint("repeat this command"));
@@ -248,6 +252,18 @@ impl EraseArgs {
         }
         Ok(console.flush()?)
     }
+}
+
+/// A dry run exports nothing, so it misses the rows that the erasure adds first.
+async fn note_lag(client: &Client, table: &Table, console: &Console) {
+    let state = match lag(client, table).await {
+        Ok(Some(0)) => return,
+        Ok(Some(lag)) => format!("is {}", count(lag.unsigned_abs(), "offset")),
+        Ok(None) | Err(_) => "may be".to_owned(),
+    };
+    console.note(&format!(
+        "note: the table {state} behind its topic, so the erasure may find more rows"
+    ));
 }
 
 /// The first positions, as the end of a sentence.

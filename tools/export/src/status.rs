@@ -88,6 +88,13 @@ async fn log_ends(client: &Client, topic: &str, positions: &Positions) -> Result
     })
 }
 
+/// The offsets that a table has yet to export. `None` if its topic is gone or has another history.
+pub(crate) async fn lag(client: &Client, table: &Table) -> Result<Option<i64>, Failure> {
+    let positions = Positions::of(table)?;
+    let ends = log_ends(client, table.name(), &positions).await?;
+    Ok(TableStatus::new(table, positions, &ends).lag)
+}
+
 impl TableStatus {
     fn new(table: &Table, positions: Positions, ends: &LogEnds) -> Self {
         let known: Vec<_> = match ends {

@@ -98,6 +98,7 @@ impl RunArgs {
             skip_damaged: self.skip_damaged,
             value_schema: self.value_schema.clone(),
             transaction_wait_max: connect.timeout,
+            is_for_erasure: false,
         };
         let (resources, events) = ExportResources::new(client, tables, decoder, options);
         let mut report = RunReport::new(&self, resources.progress.clone(), is_verbose, console);

@@ -125,7 +125,7 @@ impl TableExporter {
         let is_behind = is_other_topic || ranges.iter().any(is_behind);
         self.take_role(self.role.in_round(is_behind)).await;
         if self.role != ExporterRole::Active {
-            // The other writer may have been an erasure, which commits to no group.
+            // The last writer may have been an erasure, which commits to no group.
             if !is_behind {
                 self.exported().copy_to_group(&resources).await;
             }
@@ -435,6 +435,7 @@ pub(crate) async fn catch_up(
         schema_registry,
         interval: Duration::from_mins(1),
         transaction_wait_max: Duration::from_secs(10),
+        is_for_erasure: true,
         ..ExportOptions::default()
     };
     let (resources, mut events) =

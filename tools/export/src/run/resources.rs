@@ -27,6 +27,7 @@ const ROWS_BYTES_MAX: usize = 88 << 20;
 const EVENTS_MAX: usize = 256;
 
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct ExportOptions {
     pub follow: bool,
     /// The time from one round to the next. A round that takes longer commits, and begins again.
@@ -43,6 +44,8 @@ pub struct ExportOptions {
     pub is_registry_chosen: bool,
     /// How long a run that does not follow waits for open transactions.
     pub transaction_wait_max: Duration,
+    /// Whether this run only brings the table up to date for an erasure.
+    pub is_for_erasure: bool,
 }
 
 #[derive(Debug)]

@@ -32,6 +32,11 @@ use crate::positions::{LastRecord, Positions};
 use crate::rows::{FinishedRows, Rows, RowsError, SchemaSource};
 use crate::table::{Commit, Table};
 
+/// The property of a table with the command that has last stored its positions.
+const WRITER: &str = "thalweg.writer";
+const EXPORTING_WRITER: &str = "run";
+const ERASING_WRITER: &str = "erase";
+
 const FILE_BYTES_MAX: usize = 64 << 20;
 
 /// A round may hold so many bytes beyond the shared memory, so that it never commits tiny files.
@@ -164,6 +169,9 @@ impl ExportedTable {
         }
         let mut change = self.table.change(Operation::Append);
         change.properties = positions.to_properties();
+        let writer =
+            if resources.options.is_for_erasure { ERASING_WRITER } else { EXPORTING_WRITER };
+        change.properties.insert(WRITER.to_owned(), writer.to_owned());
         let mut addition = Addition { topic: self.table.name().to_owned(), ..Addition::default() };
         if let Some(rows) = rows {
             self.check_decoding(resources, rows).await?;
@@ -183,15 +191,17 @@ impl ExportedTable {
         Ok(Commit::Done)
     }
 
-    /// Takes the positions from the table's newest version. Returns whether they have changed.
+    /// Takes the positions from the table's newest version. Returns whether an exporter has moved
+    /// them. An erasure does not count, because it does not go on exporting.
     pub(super) async fn refresh(&mut self, resources: &ExportResources) -> Result<bool, Failure> {
         self.table.refresh().await?;
         let stored = Positions::of(&self.table)?;
         let has_changed = stored != self.positions;
+        let is_erasure = self.table.properties().get(WRITER).is_some_and(|it| it == ERASING_WRITER);
         // The commit of a new gap may be this exporter's own, with a lost response.
         let addition = Addition { topic: self.table.name().to_owned(), ..Addition::default() };
         self.move_to(resources, stored, addition).await;
-        Ok(has_changed)
+        Ok(has_changed && !is_erasure)
     }
 
     async fn move_to(&mut self, resources: &ExportResources, positions: Positions, rows: Addition) {

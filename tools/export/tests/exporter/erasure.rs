@@ -19,6 +19,7 @@ fn table_is_erased_after_its_topic() {
     lake.export("erase orders 0/3 --yes").failed(1, &["still has a matching record at 0/3"]);
     let previewed = lake.export(&format!("{erase} --dry-run")).good();
     assert_eq!(previewed.stdout, "dry run: would erase 1 row of table orders, at 0/29\n");
+    assert!(!previewed.stderr.contains("behind"), "{previewed:?}");
 
     // The table's position is just behind this record.
     lake.thalweg(&format!("{erase} --yes"));
@@ -67,6 +68,20 @@ fn follower_goes_on_after_the_erasure_of_a_compacted_key() {
 }
 
 #[test]
+fn dry_run_says_that_the_table_is_behind() {
+    let lake = Lake::start(1);
+    lake.thalweg("topic create users -p 1 -c cleanup.policy=compact");
+    lake.produce("users", 0..30);
+    lake.export("run users").good();
+    let erase = "erase users --key record-000000 --yes";
+    lake.thalweg(erase);
+    let previewed = lake.export(&format!("{erase} --dry-run")).good();
+    assert!(previewed.stdout.contains("would erase 1 row"), "{previewed:?}");
+    assert!(previewed.stderr.contains("the table is 1 offset behind"), "{previewed:?}");
+    assert!(lake.export(erase).good().stdout.contains("erased 2 rows"));
+}
+
+#[test]
 fn key_with_a_schema_is_erased_by_its_text() {
     let lake = Lake::start(1);
     let add = ["schema", "add", "orders-key", "-", "--format", "avro"];
@@ -93,7 +108,7 @@ fn erasure_exports_with_the_registry_of_the_table() {
 }
 
 #[test]
-fn group_shows_the_rows_that_an_erasure_has_exported() {
+fn follower_stays_active_after_the_export_of_an_erasure() {
     let lake = Lake::start(1);
     let mut follower = lake.follow("log", "orders");
     lake.produce("orders", 0..1);
@@ -103,9 +118,11 @@ fn group_shows_the_rows_that_an_erasure_has_exported() {
     lake.produce("orders", 1..5);
     lake.export("erase orders --key ann --yes").good();
     follower.process.signal(Signal::CONT).unwrap();
-    follower.await_line("stands by");
-    until_blocking("the waiting exporter copies the positions", || {
+    until_blocking("the idle exporter copies the positions", || {
         lake.thalweg("group describe export.lake --output json").json()["lag_records"] == 0
     });
+    lake.produce("orders", 5..7);
+    lake.await_texts("orders", 0..7);
+    assert!(!follower.log().contains("stands by"), "{}", follower.log());
     assert_eq!(follower.stop(), Some(0), "{}", follower.log());
 }
