@@ -86,11 +86,21 @@ impl HasCodes for EraseArgs {
 impl EraseArgs {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
         let runtime = runtime()?;
-        let report = runtime.block_on(self.erase(console));
+        let erased = runtime.block_on(self.erase(console));
         runtime.shutdown_background();
-        let report = report?;
-        if console.is_json() { console.json(&report) } else { print(&report, console) }?;
+        let (mut report, refusal) = erased?;
+        if console.is_json() {
+            console.json(&report)?;
+        } else {
+            // The refusal follows, so no note repeats it.
+            let refused = refusal.as_ref().map_or_default(Failure::codes);
+            report.findings.retain(|finding| !refused.contains(finding.code));
+            print(&report, console)?;
+        }
         console.flush()?;
+        if let Some(refusal) = refusal {
+            return Err(refusal);
+        }
         let open: BTreeSet<_> = report.open_findings().map(|finding| finding.code).collect();
         if open.is_empty() {
             return Ok(());
@@ -99,7 +109,8 @@ impl EraseArgs {
         Err(Failure::failed(format!("the erasure {verb} complete")).with_codes(open))
     }
 
-    async fn erase(&self, console: &Console) -> Result<ErasureReport, Failure> {
+    /// A dry run returns its refusal beside its report.
+    async fn erase(&self, console: &Console) -> Result<(ErasureReport, Option<Failure>), Failure> {
         let client = self.connect.client()?;
         let records = if self.positions.is_empty() {
             ChosenRecords::Matching(Box::new(
@@ -111,8 +122,13 @@ impl EraseArgs {
         let has_no_schemas = self.registry.is_off();
         let request = ErasureRequest { topics: self.topics.chosen(), records, has_no_schemas };
         let mut plan = search(&client, &request, console).await?;
-        if self.yes || self.dry_run || !plan.needs_consent() {
-            self.check(&plan, self.dry_run)?;
+        if self.dry_run {
+            show_hints(&plan, console);
+            show_preview(&plan, console);
+            return Ok((ErasureReport::of_dry_run(&plan), self.check(&plan, true).err()));
+        }
+        if self.yes || !plan.needs_consent() {
+            self.check(&plan, false)?;
         } else {
             let first = plan.clone();
             let again = || async {
@@ -123,25 +139,22 @@ impl EraseArgs {
             };
             plan = as_previewed(console, first, again, |it| self.confirm(it, console)).await?;
         }
-        for hint in &plan.hints {
-            console.note(&format!("note: {}", printable(hint)));
-        }
-        if self.dry_run {
-            show_preview(&plan, console);
-            return Ok(ErasureReport::of_dry_run(&plan));
-        }
-        self.follow(Erasure::new(&client, &plan), console).await
+        show_hints(&plan, console);
+        let report = self.follow(Erasure::new(&client, &plan), console).await?;
+        Ok((report, None))
     }
 
     /// Fails with the refusals of the plan.
     fn check(&self, plan: &ErasurePlan, accepts_large_share: bool) -> Result<(), Failure> {
         let given = self.accept.with_options(&[(erase::LARGE_SHARE.name, accepts_large_share)]);
         let refusing = plan.verdict.clone().into_iter().filter(|it| it.code.handling.refuses());
+        let refusing = refusing.filter(|finding| !finding.code.is_accepted(&given));
         let ruling = refusing.collect::<Verdict>().rule(&given);
         if ruling.refusals.is_empty() {
             return Ok(());
         }
-        let text = format!("nothing was erased, because {}", ruling.refusals.join("\n  "));
+        let verb = if self.dry_run { "would be" } else { "was" };
+        let text = format!("nothing {verb} erased, because {}", ruling.refusals.join("\n  "));
         Err(Failure::failed(text).with_codes(ruling.codes))
     }
 
@@ -199,6 +212,12 @@ impl EraseArgs {
     }
 }
 
+fn show_hints(plan: &ErasurePlan, console: &Console) {
+    for hint in &plan.hints {
+        console.note(&format!("note: {}", printable(hint)));
+    }
+}
+
 fn show_preview(plan: &ErasurePlan, console: &Console) {
     for sentence in plan.sentences() {
         console.note(&sentence);
@@ -242,12 +261,17 @@ fn print(report: &ErasureReport, console: &mut Console) -> Result<(), Failure> {
                 PartitionState::NotOrdered if is_dry_run => "found",
                 PartitionState::NotOrdered => "not ordered",
             };
+            let positions = if partition.positions.is_empty() {
+                "-".to_owned()
+            } else {
+                values::names(partition.positions.iter().cloned())
+            };
             table.row([
                 topic.topic.clone(),
                 partition.partition.to_string(),
                 values::grouped(partition.records),
                 state.to_owned(),
-                values::names(partition.positions.iter().cloned()),
+                positions,
             ]);
         }
     }
@@ -266,7 +290,7 @@ fn print(report: &ErasureReport, console: &mut Console) -> Result<(), Failure> {
     Ok(console.line(&format!(
         "{result} {} in {} of cluster {}, as of {}",
         count(report.records, "record"),
-        count(report.topics.len(), "topic"),
+        count(report.topics_with_records(), "topic"),
         report.cluster,
         timestamp::print(TimestampMs::new(report.searched_at)),
     ))?)

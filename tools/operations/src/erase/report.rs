@@ -104,6 +104,12 @@ impl ErasureReport {
         }
     }
 
+    /// The number of topics in which this run has found records.
+    pub fn topics_with_records(&self) -> usize {
+        let has_records = |topic: &&ErasedTopic| topic.partitions.iter().any(|it| it.records > 0);
+        self.topics.iter().filter(has_records).count()
+    }
+
     /// The findings that prevent the result `complete`.
     pub fn open_findings(&self) -> impl Iterator<Item = &ErasureFinding> {
         self.findings.iter().filter(|finding| finding.prevents_complete)

@@ -15,6 +15,18 @@ use crate::values::{self, count, printable};
 /// More than a tenth of a topic needs a second consent.
 pub(super) const LARGE_SHARE_DIVISOR: u64 = 10;
 
+const PROTECTED_TOPIC: &Code = &Code {
+    sentence: "topic {topic} is protected",
+    remedy: "; set deletion.protection=false, erase, and then protect it again",
+    ..*erase::REFUSED
+};
+
+const KEPT_TOMBSTONES: &Code = &Code {
+    remedy: "; after that time, repeat this command until this note is gone, and then update each \
+             backup again with `--drop-earlier`",
+    ..*erase::TOMBSTONES
+};
+
 /// The search in one topic, and its leader's answer to a trial of the order.
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -54,6 +66,7 @@ impl TopicFacts {
         }
         if let Some((error, cause)) = &self.refusal {
             verdict.add(match (self.records, error) {
+                (1.., ErrorCode::TopicProtected) => finding(PROTECTED_TOPIC),
                 (1.., _) => finding(erase::REFUSED).with("cause", cause),
                 (0, ErrorCode::TopicProtected) => finding(erase::UNTOUCHED),
                 (0, _) => finding(erase::NOT_ORDERED).with("cause", cause),
@@ -73,7 +86,7 @@ impl TopicFacts {
             self.judge_search(search, &mut verdict);
         }
         if let Some(time) = self.tombstone_time {
-            verdict.add(finding(erase::TOMBSTONES).with("time", values::age(time)));
+            verdict.add(finding(KEPT_TOMBSTONES).with("time", values::age(time)));
         }
         if self.is_tiered {
             verdict.add(Finding::new(erase::BUCKET_VERSIONS, Subject::Topic(self.name.clone())));
@@ -210,7 +223,8 @@ mod tests {
     #[test]
     fn refusal_stops_only_an_erasure_of_records() {
         for (records, error, code) in [
-            (1, ErrorCode::TopicProtected, erase::REFUSED),
+            (1, ErrorCode::TopicProtected, PROTECTED_TOPIC),
+            (1, ErrorCode::NotAuthorized, erase::REFUSED),
             (0, ErrorCode::TopicProtected, erase::UNTOUCHED),
             (0, ErrorCode::NotAuthorized, erase::NOT_ORDERED),
         ] {
@@ -225,7 +239,7 @@ mod tests {
         assert!(!without_hits.is_untouched());
         assert_eq!(without_hits.verdict(), Verdict::default());
         let with_hits = TopicFacts { tombstone_time: Some(Duration::ZERO), ..without_hits };
-        assert_eq!(with_hits.verdict().codes(), [erase::MINIMUM_LAG, erase::TOMBSTONES]);
+        assert_eq!(with_hits.verdict().codes(), [erase::MINIMUM_LAG, KEPT_TOMBSTONES]);
     }
 
     #[test]

@@ -35,7 +35,7 @@ fn key_is_erased_and_the_report_has_only_its_offsets() {
     assert!(!report.to_string().contains("anna") && !site.broker.log().contains("anna"));
     assert_eq!((site.missing("orders"), site.traces("data")), (vec![3, 4], Vec::new()));
     let again = site.run("erase orders --key anna").good().stdout;
-    assert!(again.contains("complete: erased 0 records in 1 topic"), "{again}");
+    assert!(again.contains("complete: erased 0 records in 0 topics"), "{again}");
 }
 
 #[test]
@@ -109,13 +109,29 @@ fn mistakes_erase_nothing() {
 }
 
 #[test]
+fn dry_run_shows_its_preview_before_a_refusal() {
+    let site = ErasureSite::start();
+    site.create("vault", "-c deletion.protection=true");
+    site.create("profiles", "-c cleanup.policy=compact");
+    site.run("topic create empty -p 1").good();
+    let refusal = "nothing would be erased, because topic vault is protected [refused]";
+    let ran = site.run("erase --pattern .* --key anna --dry-run");
+    let ran = ran.failed(1, &[refusal, "protect it again"]);
+    assert!(ran.stdout.contains("dry run: would erase 4 records in 2 topics"), "{ran:?}");
+    assert!(!ran.stdout.contains("[refused]"), "{ran:?}");
+    let compacted = ran.stdout.lines().find(|line| line.starts_with("profiles")).unwrap();
+    assert_eq!(compacted.split_whitespace().last(), Some("-"));
+}
+
+#[test]
 fn compacted_topic_keeps_only_a_tombstone() {
     let site = ErasureSite::start();
     site.create("profiles", "-c cleanup.policy=compact");
     assert_codes(&site.erase("profiles --key anna"), &[erase::TOMBSTONES]);
     assert_eq!((site.missing("profiles"), site.traces("data")), (vec![3, 4], Vec::new()));
     // A repetition writes no further tombstone.
-    site.erase("profiles --key anna");
+    let again = site.run("erase profiles --key anna --yes").good().stdout;
+    assert!(again.contains("[tombstones]; after that time, repeat this command"), "{again}");
     assert_eq!(
         site.run("consume profiles --from 30 --format %o:%k:%v").good().stdout,
         "30:anna:\n"
@@ -229,7 +245,7 @@ fn report_names_the_exports_of_the_topic() {
     }
     assert_codes(&site.erase("orders --key anna"), &[erase::TABLES]);
     let printed = site.run("erase orders --key anna").good().stdout;
-    assert!(printed.contains("note: the exported table of group export.lake keeps"), "{printed}");
+    assert!(printed.contains("the exported table of group export.lake may keep"), "{printed}");
     assert!(printed.contains("`thalweg export erase orders --to URL --key KEY`"), "{printed}");
 }
 
