@@ -116,7 +116,8 @@ codes! {
     /// A later compaction removes the tombstone.
     TOMBSTONES = "tombstones", Harmless, Warn,
         "topic {topic} keeps each key in a tombstone, for at least {time} (delete.retention.ms)",
-        "";
+        "; after that time, repeat this command until this note is gone, and then update each \
+         backup again with `--drop-earlier`";
 
     DEAD_LETTERS = "dead-letters", Harmless, Warn,
         "topic {topic} has the dead letters of {subjects}, which may be further copies",
@@ -125,7 +126,7 @@ codes! {
     /// The cluster knows an export only by its group, and cannot look into its table. In a catalog
     /// of your own, delete the rows with SQL.
     TABLES = "tables", Harmless, Warn,
-        "the exported table of {subjects} keeps the records of topic {topic}",
+        "the exported table of {subjects} may keep the records of topic {topic}",
         "; once the erasure is complete, erase there with `thalweg export erase {topic} --to URL \
          --key KEY`";
 

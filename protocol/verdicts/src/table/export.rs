@@ -11,8 +11,7 @@ const NEW_HISTORY: &str = "; export it to another place, or keep the table's row
 
 codes! {
     /// The topic was deleted and created again, or this is another cluster. The export continues by
-    /// itself if the table's last record of every partition is in the topic, as in a mirror or
-    /// after a restore.
+    /// itself if it finds the table's last records in the topic, as in a mirror or after a restore.
     OTHER_TOPIC = "other-topic", Unknown, Refuse,
         "topic {subjects} is not the topic from which its table was written", NEW_HISTORY,
         hint: "if the earlier topic is in the trash, `thalweg trash restore` brings it back";

@@ -5,7 +5,7 @@
 use thalweg_client::Admin;
 use thalweg_client::admin::GroupDetails;
 use thalweg_verdicts::table::erase;
-use thalweg_verdicts::{Code, Finding, Subject, Verdict};
+use thalweg_verdicts::{Finding, Subject, Verdict};
 
 use crate::Failure;
 use crate::values::printable;
@@ -15,12 +15,6 @@ pub const EXPORT_GROUP_PREFIX: &str = "export.";
 
 /// The most groups that one request describes.
 const GROUPS_AT_ONCE: usize = 100;
-
-/// The group does not show whether its table has a matching row.
-const EXPORTED_TABLE: &Code = &Code {
-    sentence: "the exported table of {subjects} may keep the records of topic {topic}",
-    ..*erase::TABLES
-};
 
 pub(super) async fn find(admin: &Admin, topics: &[String]) -> Verdict {
     let mut verdict = Verdict::default();
@@ -44,7 +38,7 @@ async fn add_exports(
         for GroupDetails { group, .. } in admin.describe_groups(groups).await? {
             for topic in group.offsets.iter().filter(|topic| topics.contains(&topic.name)) {
                 let export = Subject::Group(format!("group {}", printable(&group.group)));
-                verdict.add(Finding::new(EXPORTED_TABLE, export).with("topic", &topic.name));
+                verdict.add(Finding::new(erase::TABLES, export).with("topic", &topic.name));
             }
         }
     }

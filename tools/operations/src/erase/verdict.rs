@@ -21,12 +21,6 @@ const PROTECTED_TOPIC: &Code = &Code {
     ..*erase::REFUSED
 };
 
-const KEPT_TOMBSTONES: &Code = &Code {
-    remedy: "; after that time, repeat this command until this note is gone, and then update each \
-             backup again with `--drop-earlier`",
-    ..*erase::TOMBSTONES
-};
-
 /// The search in one topic, and its leader's answer to a trial of the order.
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -86,7 +80,7 @@ impl TopicFacts {
             self.judge_search(search, &mut verdict);
         }
         if let Some(time) = self.tombstone_time {
-            verdict.add(finding(KEPT_TOMBSTONES).with("time", values::age(time)));
+            verdict.add(finding(erase::TOMBSTONES).with("time", values::age(time)));
         }
         if self.is_tiered {
             verdict.add(Finding::new(erase::BUCKET_VERSIONS, Subject::Topic(self.name.clone())));
@@ -239,7 +233,7 @@ mod tests {
         assert!(!without_hits.is_untouched());
         assert_eq!(without_hits.verdict(), Verdict::default());
         let with_hits = TopicFacts { tombstone_time: Some(Duration::ZERO), ..without_hits };
-        assert_eq!(with_hits.verdict().codes(), [erase::MINIMUM_LAG, KEPT_TOMBSTONES]);
+        assert_eq!(with_hits.verdict().codes(), [erase::MINIMUM_LAG, erase::TOMBSTONES]);
     }
 
     #[test]
