@@ -22,8 +22,8 @@ use crate::{Failure, FailureKind, Reservation, values};
 /// The wait for the ends of the logs, for a reader that can begin without them.
 const ENDS_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// What a page fetches from a partition at a time, for each of its records and at least. Larger
-/// records take more fetches, and a broker always sends whole batches.
+/// The bytes that a page fetches from a partition at a time, for each of its records and at least.
+/// Larger records take more fetches, and a broker always sends whole batches.
 const PAGE_BYTES_PER_RECORD: usize = 1024;
 const PAGE_BYTES_MIN: usize = 16 * 1024;
 
