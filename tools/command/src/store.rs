@@ -10,6 +10,7 @@ const HEADING: &str = "Store of a URL";
 
 /// The options `--store-…`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+#[expect(clippy::struct_field_names, reason = "the fields name the options")]
 pub struct StoreArgs {
     /// The server of the bucket (default: the cloud's own server)
     #[arg(long, value_name = "URL", help_heading = HEADING)]

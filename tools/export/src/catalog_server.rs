@@ -48,6 +48,7 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 
 /// The options of the served catalog.
 #[derive(Clone, Debug, Default, Args)]
+#[expect(clippy::struct_field_names, reason = "the fields name the options")]
 pub(crate) struct CatalogServerArgs {
     /// Serve the tables as a read-only Iceberg REST catalog, with the namespace topics. An address
     /// beyond loopback needs --serve-cert-file and --serve-token-file

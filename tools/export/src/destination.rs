@@ -29,9 +29,12 @@ pub(crate) struct ChosenTables {
 /// A folder or a URL with the settings of its store, or a catalog.
 #[derive(Debug, Args)]
 pub(crate) struct DestinationArgs {
-    /// The place of the tables, each under the name of its topic: a folder, or s3://BUCKET/PREFIX,
-    /// gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///FOLDER
-    #[arg(long, value_name = "FOLDER|URL")]
+    #[arg(
+        long,
+        value_name = "FOLDER|URL",
+        help = "The place of the tables, each under the name of its topic: a folder, or \
+                s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///FOLDER"
+    )]
     #[arg(required_unless_present = "catalog", conflicts_with = "catalog")]
     to: Option<PathBuf>,
     #[command(flatten)]
