@@ -20,5 +20,5 @@ mod sweep;
 mod tests;
 
 pub use erasure::{ERASED_AT, RowAddress, RowCondition, RowEraser};
+pub(crate) use periodic::is_due;
 pub use periodic::maintain;
-pub(crate) use plan::is_due;

@@ -19,13 +19,18 @@ const SEARCHED_MANIFESTS_MAX: usize = 12;
 /// Held while a merged file is in memory, so that many tables need no more memory than one.
 static MERGING: Mutex<()> = Mutex::const_new(());
 
+/// Whether [`maintain`] acts on the table's present version.
+pub(crate) fn is_due(table: &Table) -> bool {
+    !table.is_foreign() && table.version() > 0 && plan::is_due(table.version())
+}
+
 /// Merges small files, expires snapshots, and deletes their files, if that is due. Call it after
 /// each commit; most calls send no request.
 ///
 /// After an error the table has the same rows, but a commit may still take effect.
 pub async fn maintain(table: &mut Table, now: TimestampMs) -> Result<Commit, Failure> {
     let version = table.version();
-    if table.is_foreign() || !plan::is_due(version) {
+    if !is_due(table) {
         return Ok(Commit::Done);
     }
     let mut change = table.change(Operation::Replace);

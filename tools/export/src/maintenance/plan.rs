@@ -29,7 +29,7 @@ const QUERY_MS_MAX: i64 = 60 * 60 * 1000;
 /// The names in one page of a bucket's listing.
 const LISTED_FILES_MAX: u64 = 1000;
 
-pub(crate) const fn is_due(version: u64) -> bool {
+pub(super) const fn is_due(version: u64) -> bool {
     version.is_multiple_of(PERIOD)
 }
 

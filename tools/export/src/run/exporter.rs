@@ -19,10 +19,11 @@ use tokio::time::{Instant, sleep_until};
 
 use super::logs::{first_positions, partition_logs, partition_ranges, refusal};
 use super::resources::{ExportEvent, ExportOptions, ExportResources};
-use super::role::ExporterRole;
+use super::role::{ExporterRole, stalled_rounds_max};
 use super::round::{ExportRound, RoundPurpose};
 use super::transfer::{ExportedTable, RoundEnd};
 use crate::columns::Columns;
+use crate::maintenance::is_due;
 use crate::positions::{ExportPosition, GapCause, Positions};
 use crate::registry::{OFF, other_registry};
 use crate::rows::SchemaSource;
@@ -123,7 +124,9 @@ impl TableExporter {
             range.offsets.end.get() > positions.position(range.partition.get()).next
         };
         let is_behind = is_other_topic || ranges.iter().any(is_behind);
-        self.take_role(self.role.in_round(is_behind)).await;
+        let is_merge_due = is_due(&self.exported().table);
+        let rounds_max = stalled_rounds_max(resources.options.interval, is_merge_due);
+        self.take_role(self.role.in_round(is_behind, rounds_max)).await;
         if self.role != ExporterRole::Active {
             // The last writer may have been an erasure, which commits to no group.
             if !is_behind {

@@ -229,7 +229,7 @@ impl ExportedTable {
     }
 
     async fn maintain(&mut self, resources: &ExportResources) -> Commit {
-        if resources.stop.is_cancelled() || !is_due(self.table.version()) {
+        if resources.stop.is_cancelled() || !is_due(&self.table) {
             return Commit::Done;
         }
         let maintained = maintain(&mut self.table, wall_clock()).await;
