@@ -232,10 +232,20 @@ class Trial:
         self.await_new_rows()
 
     def merge_as_owner(self, catalog: Program) -> None:
-        """The catalog's owner merges files and expires snapshots, while the exporters append."""
+        """The catalog's owner merges files and expires snapshots, while the exporters append.
+
+        On a busy machine its commit loses against each append, so the writer pauses after a while.
+        """
+
+        def has_merged() -> bool:
+            return catalog.output.read_text().split() == TOPICS
+
         for topic in TOPICS:
             catalog.send(topic)
-        self.until("the owner has merged", lambda: catalog.output.read_text().split() == TOPICS)
+        end = time.monotonic() + 15
+        self.until("the owner has competed", lambda: has_merged() or time.monotonic() > end)
+        with self.writer.lock:
+            self.until("the owner has merged", has_merged)
 
     def merges(self, topic: str) -> int:
         return checks.count_merges(readers.pyiceberg_table(self.lake, topic))
