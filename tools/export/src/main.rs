@@ -7,7 +7,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
     // Files and row groups are large, and the allocator would keep their freed memory for a second.
+    // Without any delay, page faults would take a third of the time.
     #[cfg(target_os = "linux")]
-    mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, 0);
+    mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, 100);
     thalweg_export::run_program()
 }
