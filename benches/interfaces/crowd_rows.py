@@ -25,8 +25,8 @@ from rounds import ROUNDS, Failure, report, shrunk, wait_for
 from wire import batch
 
 RECORDS_PER_TOPIC = 20
-# A broker that uses less of a core has written its new topics back.
-QUIET_PERCENT = 3
+# The write-back of new topics has ended if it takes less CPU time in an idle period.
+QUIET_SECONDS = 0.05
 
 
 def report_requests(broker: Broker, name: str, command: Command) -> bytes:
@@ -91,10 +91,19 @@ def find(inputs: Inputs) -> None:
         )
 
 
+def has_written_back(broker: Broker) -> bool:
+    def seconds() -> float:
+        return sum(it for (_, name), it in broker.thread_seconds().items() if name == "write-back")
+
+    before = seconds()
+    idle_percents([broker])
+    return seconds() - before < QUIET_SECONDS
+
+
 def sampler(inputs: Inputs) -> None:
     count = shrunk(inputs.groups)
     with crowd(count) as broker:
-        wait_for("a quiet broker", lambda: idle_percents([broker])[0] < QUIET_PERCENT)
+        wait_for("the end of the write-back", lambda: has_written_back(broker))
         # The console samples for a long time after a visit, so all rounds share this control.
         [unvisited] = idle_percents([broker])
         report("comparison_with_controls")
