@@ -17,9 +17,9 @@ use thalweg_storage::fs::OsFileSystem;
 
 use super::calendar::Calendar;
 
-/// The only settings without their defaults: a size that fits the small disks, and the times that
-/// the fast clock does not shorten.
-fn settings(tick: Duration) -> [String; 7] {
+/// The only settings without their defaults: limits that fit the machine and its small disks, and
+/// the times that the fast clock does not shorten.
+fn settings(tick: Duration) -> [String; 8] {
     let ms = tick.as_millis();
     [
         format!("storage.free_bytes_min={FREE_MEBIBYTES_MIN}MiB"),
@@ -31,6 +31,8 @@ fn settings(tick: Duration) -> [String; 7] {
         "quarantine_ms=0".to_owned(),
         // A busy machine must fence no broker.
         "broker_session_timeout_ms=6s".to_owned(),
+        // A broker rightly warns if the system allows too few open files for its connections.
+        "limits.connections_max=200".to_owned(),
     ]
 }
 
@@ -119,7 +121,7 @@ impl FleetMachine {
 
 pub struct Fleet {
     folder: PathBuf,
-    settings: [String; 7],
+    settings: [String; 8],
     /// By the ids of their brokers.
     machines: BTreeMap<usize, FleetMachine>,
 }
