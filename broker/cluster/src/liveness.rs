@@ -19,6 +19,7 @@
 //! Invariants: a verdict never affects a later start; only time in which the controller processed
 //! heartbeats counts towards a session.
 
+mod bad_link;
 mod loss;
 mod quarantine;
 #[cfg(test)]
@@ -198,6 +199,9 @@ impl Liveness {
             let counts =
                 |broker| is_reliable && self.sessions.get(&broker).is_some_and(Session::is_heard);
             self.quarantine.reported(usage, counts, self.active_time);
+            if let Some(time) = usage.probe_time {
+                self.loss.own_probes_took(usage.broker, time);
+            }
         }
     }
 
@@ -229,6 +233,11 @@ impl Liveness {
     /// The witness and the peer of each link that loses packets, even if no broker is blamed.
     pub(crate) fn lossy_links(&self) -> Vec<(BrokerId, BrokerId)> {
         self.loss.lossy_links()
+    }
+
+    /// The two ends of each link that is cut, while both send heartbeats.
+    pub(crate) fn cut_links(&self) -> Vec<(BrokerId, BrokerId)> {
+        self.quarantine.cut_links()
     }
 
     /// Decides about one start from the results of probing all its addresses.

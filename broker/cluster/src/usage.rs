@@ -34,6 +34,9 @@ fields! {
         pub other_replica_bytes_max: u64,
         /// Each further directory on one of the `disks`, with the id of that disk.
         pub shared: Vec<(DirectoryId, DirectoryId)> = since 2 else Vec::new(),
+        /// The duration of the slowest of its last probes, in whole milliseconds; `None` before
+        /// metadata version 9.
+        pub probe_time: Option<Duration> = since 2 else None,
     }
 
     /// The space of the file system of a log directory, with the logs of all directories on it.
@@ -100,6 +103,7 @@ impl BrokerUsage {
             replicas: Vec::new(),
             other_replica_bytes_max: 0,
             shared: Vec::new(),
+            probe_time: None,
         }
     }
 

@@ -9,7 +9,7 @@ use thalweg_launcher::process;
 
 use super::brokers::{BROKERS, id, in_sync, lead, place, voters};
 use super::namespaces::{PodLink, PodNetwork, isolated};
-use super::sick::{TOPIC, has_no_duties, is_ready, is_sick, others};
+use super::sick::{TOPIC, has_no_duties, is_ready, is_sick, others, shows};
 use super::stored::check;
 use super::workload::{create_topics, start_load};
 
@@ -115,6 +115,36 @@ fn lossy_leader_is_replaced() {
 fn lossy_controller_is_replaced() {
     isolated(|folder, network| {
         runtime().block_on(is_replaced(folder, network, 0, "output"));
+    });
+}
+
+/// The controller's own probes and heartbeats show nothing of this loss.
+#[test]
+#[ignore = "needs root and nftables"]
+fn one_end_of_a_lossy_link_is_replaced() {
+    isolated(|folder, network| {
+        runtime().block_on(async {
+            let (machines, client) = start(folder, network, "quarantine_ms=1s").await;
+            let admin = client.admin();
+            let [leader, follower] = others(controller(&admin).await);
+            lead(&admin, &[TOPIC], leader).await;
+            let load = start_load(&client, &[TOPIC]).await;
+            load.goes_on().await;
+            let address = machines[follower].link.address();
+            let condition = format!("ip saddr {address} numgen random mod 4 0");
+            machines[leader].drop_packets("input", &condition);
+            let victim = until("one end is in quarantine", || {
+                [leader, follower]
+                    .into_iter()
+                    .find(|end| shows(&machines[*end].broker, "packet_loss"))
+            })
+            .await;
+            has_no_duties(&admin, victim).await;
+            load.goes_on().await;
+            machines[leader].heal();
+            in_sync(&admin, TOPIC).await;
+            check(&client, &load.finish().await.journal).await;
+        });
     });
 }
 

@@ -156,7 +156,7 @@ async fn blocked_port_is_named_without_waiting_for_it() {
     let callers: Vec<_> = (0..BROKERS).map(Peer::Broker).chain([Peer::Client]).collect();
     cluster.block_port(sick, &callers);
     assert_ne!(refusal(&cluster, (sick + 1) % BROKERS), [""; 0]);
-    let named = format!("broker {} is sick: its peers cannot connect to it", id(sick));
+    let named = format!("broker {} is sick: connections between it and a peer fail", id(sick));
     promptly(&cluster, sick, &["cluster", "status"], &named).await;
     promptly(&cluster, sick, &["top", "--once", "--interval", "100ms"], &named).await;
     assert_eq!(shown(&cluster, sick)["sickness_code"], "unreachable");

@@ -44,8 +44,7 @@ pub fn others(place: usize) -> [usize; 2] {
 pub async fn is_sick(broker: &Broker, cause: &str, text: &str) {
     until(&format!("the broker is sick: {cause}"), || {
         let (status, body) = broker.get("/readyz");
-        let shown = broker.metrics().by_label("thalweg_sick", "cause")[cause];
-        (status == 503 && body.contains(text) && shown > 0.0).then_some(())
+        (status == 503 && body.contains(text) && shows(broker, cause)).then_some(())
     })
     .await;
     broker.log_until(text);
@@ -53,6 +52,11 @@ pub async fn is_sick(broker: &Broker, cause: &str, text: &str) {
 
 pub async fn is_ready(broker: &Broker) {
     until("the broker is ready", || broker.get("/readyz").0 == 200).await;
+}
+
+/// Whether the broker's metric names this cause of sickness.
+pub fn shows(broker: &Broker, cause: &str) -> bool {
+    broker.metrics().by_label("thalweg_sick", "cause")[cause] > 0.0
 }
 
 /// Waits until the broker neither leads nor is in sync.
@@ -96,13 +100,36 @@ fn block_port(cluster: &Cluster, place: usize) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]
 async fn leader_with_a_blocked_port_is_replaced() {
-    is_replaced(1, block_port, "unreachable", "its peers cannot connect to it").await;
+    is_replaced(1, block_port, "unreachable", "connections between it and a peer fail").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]
 async fn controller_with_a_blocked_port_is_replaced() {
-    is_replaced(0, block_port, "unreachable", "its peers cannot connect to it").await;
+    is_replaced(0, block_port, "unreachable", "connections between it and a peer fail").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
+async fn one_end_of_a_cut_link_is_replaced() {
+    let mut cluster = Cluster::start(&["quarantine_ms=1s"]);
+    let (admin, leader) = leader_beside_controller(&cluster, 1).await;
+    let follower = (leader + 1) % BROKERS;
+    let client = cluster.client();
+    let load = start_load(&client, &[TOPIC]).await;
+    load.goes_on().await;
+    let ends = [leader, follower].map(Peer::Broker);
+    cluster.block(&[(ends[0], ends[1]), (ends[1], ends[0])]);
+    let victim = until("one end is in quarantine", || {
+        [leader, follower].into_iter().find(|end| shows(cluster.broker(*end), "unreachable"))
+    })
+    .await;
+    has_no_duties(&admin, victim).await;
+    load.goes_on().await;
+    cluster.block(&[]);
+    in_sync(&admin, TOPIC).await;
+    is_ready(cluster.broker(victim)).await;
+    check(&client, &load.finish().await.journal).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,26 +1,30 @@
 //! Decides which brokers lose packets, and when the controller has the loss measured.
 //!
 //! Pure. In a *loss round*, up to four *witnesses* each measure the loss on their links to all
-//! other brokers. A healthy cluster needs no rounds: they begin with a late probe or heartbeat,
-//! and go on while they find loss. Lateness itself is no evidence, because a busy machine is late,
-//! too.
+//! other brokers. A healthy cluster needs no rounds: they begin with a late heartbeat, or a
+//! late probe of any broker, and go on while they find loss. Lateness itself is no evidence,
+//! because a busy machine is late, too.
 //!
 //! | the last two measurements of a link | the link is |
 //! |---|---|
 //! | both show loss, and their mean is at least 10 % | lossy |
 //! | their mean is below 4 % | clean |
 //!
-//! A lossy link does not show which end is at fault. A broker is blamed only if
+//! A lossy link does not show which end is at fault. A broker is blamed if
 //!
 //! - its links from two witnesses are lossy, and each of these witnesses has a clean link, too,
 //! - no link from a witness to the broker is clean, and
 //! - the same is true of less than half of the brokers.
+//!
+//! If that is true of no broker, but a link stays lossy and its witness has a clean link, too, then
+//! `bad_link` chooses the end that is blamed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use thalweg_protocol::BrokerId;
 
+use super::bad_link::end_to_quarantine;
 use crate::metadata::image::Image;
 use crate::peers::MeasuredLoss;
 
@@ -39,6 +43,10 @@ const LOSSY_PERCENT: u32 = 10;
 /// The mean loss below which a link is clean.
 const CLEAN_PERCENT: u32 = 4;
 
+/// The number of measurements in a row after which a single lossy link is enough for blame. No
+/// other link confirms its loss, so a slight loss must not reach the limit by chance.
+const LASTING_MEASUREMENTS: u32 = 3;
+
 /// The difference between two probes that may be a retransmission, which takes at least 200 ms.
 const JITTER_MAX: Duration = Duration::from_millis(150);
 
@@ -51,8 +59,8 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 /// The age after which a measurement no longer counts.
 const MEASUREMENT_AGE_MAX: Duration = Duration::from_secs(5);
 
-/// The time for which blame outlasts its evidence, unless a link to the broker is clean and no
-/// link is lossy. Without that time, each lucky measurement would be followed by a relapse.
+/// The time for which blame outlasts its evidence, unless the links to the broker are clean.
+/// Without that time, each lucky measurement would be followed by a relapse.
 const BLAME_KEPT: Duration = Duration::from_secs(10);
 
 /// The packet loss between the brokers. Times are those in which the controller has processed
@@ -65,6 +73,10 @@ pub(super) struct Loss {
     blamed: BTreeMap<BrokerId, Duration>,
     /// The duration of the last probe of each broker.
     probe_times: BTreeMap<BrokerId, Duration>,
+    /// The duration of the last probes that each broker has sent itself.
+    own_probe_times: BTreeMap<BrokerId, Duration>,
+    /// The brokers whose own probes were late since the last round.
+    unsteady: BTreeSet<BrokerId>,
     /// Whether something was late since the last round.
     is_suspected: bool,
     last_round: Option<Duration>,
@@ -76,6 +88,8 @@ struct Link {
     previous_percent: Option<u32>,
     percent: u32,
     measured: Duration,
+    /// The number of measurements in a row after which the link was lossy.
+    lossy_in_a_row: u32,
 }
 
 impl Loss {
@@ -87,7 +101,16 @@ impl Loss {
     /// Notes the duration of a probe. A slow but steady network is not suspicious.
     pub(super) fn probe_took(&mut self, broker: BrokerId, time: Duration) {
         let previous = self.probe_times.insert(broker, time);
-        self.is_suspected |= previous.is_some_and(|previous| previous.abs_diff(time) > JITTER_MAX);
+        self.is_suspected |= is_unsteady(previous, time);
+    }
+
+    /// Notes the duration of the probes that `broker` has sent. Only they cross the links between
+    /// brokers other than the controller.
+    pub(super) fn own_probes_took(&mut self, broker: BrokerId, time: Duration) {
+        if is_unsteady(self.own_probe_times.insert(broker, time), time) {
+            self.is_suspected = true;
+            self.unsteady.insert(broker);
+        }
     }
 
     /// The witnesses of the round that begins now; none if no round is due.
@@ -102,7 +125,12 @@ impl Loss {
         self.is_suspected = false;
         self.last_round = Some(now);
         let mut witnesses: Vec<_> = image.live_brokers().map(|broker| broker.id).collect();
-        witnesses.sort_by_key(|broker| (self.is_blamed(*broker), *broker));
+        // Only its ends can measure a link.
+        let unsteady = std::mem::take(&mut self.unsteady);
+        witnesses.sort_by_key(|broker| {
+            let finds_loss = self.links_of(*broker).any(Link::shows_loss);
+            (self.is_blamed(*broker), !finds_loss, !unsteady.contains(broker), *broker)
+        });
         witnesses.truncate(WITNESSES_MAX);
         witnesses
     }
@@ -110,8 +138,16 @@ impl Loss {
     /// Notes the measurements of a witness. The links that it could not measure expire.
     pub(super) fn measured(&mut self, witness: BrokerId, found: &[MeasuredLoss], now: Duration) {
         for MeasuredLoss { peer, percent } in found.iter().filter(|loss| loss.peer != witness) {
-            let previous_percent = self.links.get(&(witness, *peer)).map(|link| link.percent);
-            let link = Link { previous_percent, percent: (*percent).min(100), measured: now };
+            let previous = self.links.get(&(witness, *peer));
+            let mut link = Link {
+                previous_percent: previous.map(|link| link.percent),
+                percent: (*percent).min(100),
+                measured: now,
+                lossy_in_a_row: 0,
+            };
+            if link.is_lossy() {
+                link.lossy_in_a_row = previous.map_or(0, |it| it.lossy_in_a_row).saturating_add(1);
+            }
             self.links.insert((witness, *peer), link);
         }
     }
@@ -123,25 +159,43 @@ impl Loss {
     /// Updates which brokers are blamed.
     pub(super) fn decide(&mut self, image: &Image, now: Duration) {
         self.probe_times.retain(|broker, _| image.broker(*broker).is_some());
+        self.own_probe_times.retain(|broker, _| image.broker(*broker).is_some());
         self.links.retain(|_, link| now < link.measured + MEASUREMENT_AGE_MAX);
         let clean = self.links.iter().filter(|(_, link)| link.is_clean());
         let (witnesses_with_clean_link, peers_with_clean_link): (BTreeSet<_>, BTreeSet<_>) =
             clean.map(|(ends, _)| *ends).unzip();
-        let accusers = |broker: BrokerId| {
+        let links_to = |broker: BrokerId, counts: fn(&Link) -> bool| {
             let links = witnesses_with_clean_link
                 .iter()
                 .filter_map(|witness| self.links.get(&(*witness, broker)));
-            links.filter(|link| link.is_lossy()).count()
+            links.filter(|link| counts(link)).count()
         };
         let is_accused = |broker: &BrokerId| {
-            !peers_with_clean_link.contains(broker) && accusers(*broker) >= WITNESSES_MIN
+            !peers_with_clean_link.contains(broker)
+                && links_to(*broker, Link::is_lossy) >= WITNESSES_MIN
         };
-        let accused: Vec<_> = image.brokers().map(|broker| broker.id).filter(is_accused).collect();
+        let mut accused: Vec<_> = image.brokers().map(|it| it.id).filter(is_accused).collect();
+        if accused.is_empty() {
+            accused.extend(self.end_of_lossy_link(image, &witnesses_with_clean_link));
+        }
         if 2 * accused.len() < image.brokers().len() {
             self.blamed.extend(accused.into_iter().map(|broker| (broker, now)));
         }
-        let is_cleared = |broker| peers_with_clean_link.contains(&broker) && accusers(broker) == 0;
+        let is_cleared = |broker| {
+            peers_with_clean_link.contains(&broker) && links_to(broker, Link::is_suspect) == 0
+        };
         self.blamed.retain(|broker, seen| !is_cleared(*broker) && now < *seen + BLAME_KEPT);
+    }
+
+    /// The broker whose quarantine lets writes avoid a link on which one of `witnesses` keeps
+    /// finding loss.
+    fn end_of_lossy_link(&self, image: &Image, witnesses: &BTreeSet<BrokerId>) -> Option<BrokerId> {
+        let (bad, _) = self.links.iter().find(|((witness, _), link)| {
+            link.lossy_in_a_row >= LASTING_MEASUREMENTS && witnesses.contains(witness)
+        })?;
+        let suspects = self.links.iter().filter(|(_, link)| link.is_suspect());
+        let suspects: Vec<_> = suspects.map(|(ends, _)| *ends).collect();
+        end_to_quarantine(image, *bad, &suspects)
     }
 
     pub(super) fn is_blamed(&self, broker: BrokerId) -> bool {
@@ -151,8 +205,13 @@ impl Loss {
     /// Whether a broker may owe the silence of others to its own network: it is blamed, or has
     /// just found loss on all its links.
     pub(super) fn is_unreliable(&self, broker: BrokerId) -> bool {
-        let links = || self.links.iter().filter(|((witness, _), _)| *witness == broker);
-        self.is_blamed(broker) || links().count() > 1 && links().all(|(_, link)| link.shows_loss())
+        self.is_blamed(broker)
+            || self.links_of(broker).count() > 1 && self.links_of(broker).all(Link::shows_loss)
+    }
+
+    /// The links that `witness` has measured.
+    fn links_of(&self, witness: BrokerId) -> impl Iterator<Item = &Link> {
+        self.links.iter().filter(move |((from, _), _)| *from == witness).map(|(_, link)| link)
     }
 }
 
@@ -173,6 +232,16 @@ impl Link {
         let mean = self.previous_percent.map(|previous| previous.midpoint(self.percent));
         mean.is_some_and(|mean| mean < CLEAN_PERCENT)
     }
+
+    /// Whether it was measured twice, and is not clean.
+    fn is_suspect(&self) -> bool {
+        self.previous_percent.is_some() && !self.is_clean()
+    }
+}
+
+/// Whether the durations of two probes in a row differ as after a retransmission.
+fn is_unsteady(previous: Option<Duration>, time: Duration) -> bool {
+    previous.is_some_and(|previous| previous.abs_diff(time) > JITTER_MAX)
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `loss` blames it for lost packets | packet loss |
 //! | it sends heartbeats, but three probes in a row of the controller fail, or two of each of two brokers | unreachable |
+//! | three probes in a row of one broker fail, and `bad_link` chooses this end of their link | unreachable |
 //! | its median sync is above 200 ms and ten times that of the others, for 4 s | slow disk |
 //! | its second outage within ten minutes: it was fenced without a clean stop, or it alone had a troubled directory that was not full | flapping |
 //!
@@ -23,6 +24,7 @@ use std::time::Duration;
 
 use thalweg_protocol::{BrokerEpoch, BrokerId};
 
+use super::bad_link::{LinkEnds, end_to_quarantine};
 use super::loss::Loss;
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::sickness::Sickness;
@@ -34,6 +36,10 @@ const FAILED_PROBES_MAX: u32 = 3;
 /// The number of brokers, and of reports in a row from each, that make a broker unreachable. A
 /// single broker may have a fault of its own.
 const COMPLAINTS_MAX: usize = 2;
+
+/// The number of reports in a row from a single broker after which its link is cut. By then, other
+/// brokers have complained, too, if the fault is not the link's.
+const CUT_AFTER_COMPLAINTS: usize = 3;
 
 /// Failures of directories that begin on two brokers within this time have a common cause, such as
 /// shared storage.
@@ -226,10 +232,41 @@ impl Quarantine {
         chosen
     }
 
+    /// The links that are cut, between brokers that are otherwise well.
+    pub(super) fn cut_links(&self) -> Vec<LinkEnds> {
+        self.links_with(CUT_AFTER_COMPLAINTS)
+    }
+
+    /// The links with at least this many complaints in a row. Both ends have to serve: a broker
+    /// that cannot store the metadata fails to recognise a peer that has restarted.
+    fn links_with(&self, complaints_min: usize) -> Vec<LinkEnds> {
+        let serves =
+            |broker: BrokerId| self.histories.get(&broker).is_some_and(History::is_serving);
+        let mut links = Vec::new();
+        for (peer, history) in &self.histories {
+            for (witness, count) in &history.complaints {
+                if *count >= complaints_min && serves(*witness) && serves(*peer) {
+                    links.push((*witness, *peer));
+                }
+            }
+        }
+        links
+    }
+
+    /// The broker whose quarantine lets writes avoid the links that are cut.
+    fn end_of_cut(&self, image: &Image) -> Option<BrokerId> {
+        let cut = *self.cut_links().first()?;
+        // Without a third broker, both ends would stay in their ISRs.
+        let has_third = self.histories.values().filter(|it| it.is_serving()).count() > 2;
+        end_to_quarantine(image, cut, &self.links_with(1)).filter(|_| has_third)
+    }
+
     fn note_signs(&mut self, image: &Image, loss: &Loss, now: Duration) {
         let unreachable = self.histories.values().filter(|it| it.is_unreachable()).count();
         // If most brokers seem unreachable, the controller's own network is the likely cause.
         let are_probes_credible = 2 * unreachable <= image.live_brokers().count();
+        // An unreachable broker explains the cuts by itself.
+        let end_of_cut = self.end_of_cut(image).filter(|_| unreachable == 0);
         let medians = self.histories.iter().filter_map(|(id, it)| Some((it.median(now)?, *id)));
         let mut medians: Vec<_> = medians.collect();
         medians.sort_unstable();
@@ -238,7 +275,8 @@ impl Quarantine {
             history.slow_since = is_slow.then(|| history.slow_since.unwrap_or(now));
             let sign = if loss.is_blamed(*broker) {
                 Some(Sickness::PacketLoss)
-            } else if history.is_unreachable() && are_probes_credible {
+            } else if history.is_unreachable() && are_probes_credible || end_of_cut == Some(*broker)
+            {
                 Some(Sickness::Unreachable)
             } else if history.slow_since.is_some_and(|since| now >= since + SLOW_FOR) {
                 Some(Sickness::SlowDisk)

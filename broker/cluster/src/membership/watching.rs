@@ -66,6 +66,7 @@ async fn check_sessions(service: &ControllerService) {
     running.extend(others(service).into_iter().map(|broker| examine(service, broker).boxed()));
     let mut sick = BTreeMap::new();
     let mut lossy = Vec::new();
+    let mut cut = Vec::new();
     while service.is_controller() && service.image().brokers().len() > 1 {
         tokio::select! {
             _ = ticks.tick() => {
@@ -74,6 +75,7 @@ async fn check_sessions(service: &ControllerService) {
                 running.extend(witnesses.into_iter().map(|broker| measure_loss(service, broker).boxed()));
                 log_quarantines(service, &mut sick);
                 log_lossy_links(service, &mut lossy);
+                log_cut_links(service, &mut cut);
                 resign_if_sick(service);
             }
             _ = probes.tick() => {
@@ -132,14 +134,23 @@ fn log_quarantines(service: &ControllerService, before: &mut BTreeMap<BrokerId, 
     *before = sick;
 }
 
-/// Logs the links that have become lossy since `before`, and updates it. Loss on a single link puts
-/// no broker in quarantine, so nothing else names it.
+/// Logs the links that have become lossy since `before`, and updates it. A quarantine names only
+/// one end of a link.
 fn log_lossy_links(service: &ControllerService, before: &mut Vec<(BrokerId, BrokerId)>) {
     let lossy = service.liveness.locked().lossy_links();
     for (broker, peer) in lossy.iter().filter(|link| !before.contains(link)) {
         tracing::warn!(%broker, %peer, "the link between two brokers loses packets");
     }
     *before = lossy;
+}
+
+/// Logs the links that were cut since `before`, and updates it.
+fn log_cut_links(service: &ControllerService, before: &mut Vec<(BrokerId, BrokerId)>) {
+    let cut = service.liveness.locked().cut_links();
+    for (broker, peer) in cut.iter().filter(|link| !before.contains(link)) {
+        tracing::warn!(%broker, %peer, "the link between two brokers is cut");
+    }
+    *before = cut;
 }
 
 /// The brokers that are not fenced, except the controller.

@@ -8,9 +8,9 @@ variants! {
     /// Why a broker is in quarantine. The variants are in the order of their harm, the worst first.
     #[derive(Copy, PartialOrd, Ord)]
     pub enum Sickness {
-        /// Its links to the other brokers lose packets.
+        /// Its links to one or more other brokers lose packets.
         PacketLoss = 4,
-        /// It sends heartbeats, but does not answer probes.
+        /// It sends heartbeats, but probes between it and one or more other brokers fail.
         Unreachable = 1,
         /// Its syncs take much longer than those of the other brokers.
         SlowDisk = 2,
@@ -33,8 +33,10 @@ impl Sickness {
     /// The advice for an operator.
     pub const fn advice(self) -> &'static str {
         match self {
-            Self::PacketLoss => "check its network interface, its cable and its switch",
-            Self::Unreachable => "check its firewall and its advertised address",
+            Self::PacketLoss => "check its network interface, and its links to the other brokers",
+            Self::Unreachable => {
+                "check its firewall, its advertised address and its links to the other brokers"
+            }
             Self::SlowDisk => "check its disks",
             Self::Flapping => "look in its log for crashes, pauses and hanging disks",
         }
@@ -45,7 +47,7 @@ impl fmt::Display for Sickness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::PacketLoss => "its network loses packets",
-            Self::Unreachable => "its peers cannot connect to it",
+            Self::Unreachable => "connections between it and a peer fail",
             Self::SlowDisk => "its disk syncs far more slowly than those of the other brokers",
             Self::Flapping => "it has failed repeatedly within ten minutes",
         })

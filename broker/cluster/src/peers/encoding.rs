@@ -13,8 +13,9 @@ use crate::metadata::field::MetadataField;
 /// The version of calls and replies. `decode` refuses every unknown version.
 const VERSION: u16 = 1;
 
-/// The version of a usage report with shared disks, which brokers send from metadata version 9 on.
-const SHARED_DISKS_VERSION: u16 = 2;
+/// The version of a usage report with shared disks or the time of probes, which brokers send from
+/// metadata version 9 on.
+const EXTENDED_USAGE_VERSION: u16 = 2;
 
 encode_enum! {
     MetadataField: ClusterCall as u8 {
@@ -83,13 +84,16 @@ impl ClusterCall {
 
     /// Encodes the call as the body of a request.
     pub fn encode(&self) -> Bytes {
-        let has_shared = matches!(self, Self::ReportUsage(usage) if !usage.shared.is_empty());
-        encode(self, if has_shared { SHARED_DISKS_VERSION } else { VERSION })
+        let is_extended = matches!(
+            self,
+            Self::ReportUsage(usage) if !usage.shared.is_empty() || usage.probe_time.is_some()
+        );
+        encode(self, if is_extended { EXTENDED_USAGE_VERSION } else { VERSION })
     }
 
     /// Decodes the body of a request.
     pub fn decode(body: Bytes) -> Result<Self, DecodeError> {
-        decode(body, "cluster call", SHARED_DISKS_VERSION)
+        decode(body, "cluster call", EXTENDED_USAGE_VERSION)
     }
 }
 

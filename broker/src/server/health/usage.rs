@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use thalweg_cluster::{
     BrokerUsage, ClusterCall, ClusterReply, ControllerLink, ControllerService, Image,
-    MetadataHandle, MetadataIndex, ProbeTurns, find_unreachable,
+    MetadataHandle, MetadataIndex, ProbeTurns, SAFE_DEFAULTS_SINCE, find_unreachable,
 };
 use thalweg_partition::PartitionTable;
 use thalweg_runtime::{Clock, PeerTime, run_blocking};
@@ -55,13 +55,17 @@ impl UsageReporter {
 
     /// Sends a report if one is due. Returns the controller's time.
     async fn report(&self, schedule: &mut Schedule, turns: &mut ProbeTurns) -> Option<PeerTime> {
+        let began = self.clock.now();
         let unreachable = find_unreachable(&self.service, turns).await;
+        let took = self.clock.now().since(began);
         let image = self.metadata.image();
+        let probe_time = (image.metadata_version() >= SAFE_DEFAULTS_SINCE).then_some(took);
         let is_quiet = unreachable.is_empty() && sync_median(&self.table).is_none();
         if schedule.omits(image.changed(), is_quiet) {
             return None;
         }
-        let usage = BrokerUsage { unreachable, ..self.measure(Arc::clone(&image)).await };
+        let usage =
+            BrokerUsage { unreachable, probe_time, ..self.measure(Arc::clone(&image)).await };
         let log_bytes = usage.disks.iter().map(|disk| disk.log_bytes).sum();
         let state = (is_quiet && image.moves().next().is_none())
             .then_some(QuietState { changed: image.changed(), log_bytes });

@@ -81,6 +81,22 @@ impl World {
         }
     }
 
+    /// Lets `seconds` pass in which the first broker of each link cannot connect to the second.
+    fn cut(&mut self, links: &[(i32, i32)], seconds: u32, heard: &[i32]) {
+        for _ in 0..seconds / 2 {
+            self.pass(1, heard);
+            for broker in heard {
+                let own = links.iter().filter(|(from, _)| from == broker);
+                let unreachable = own.map(|(_, to)| id(*to)).collect();
+                let incarnation = self.known(*broker).incarnation;
+                let usage =
+                    BrokerUsage { unreachable, ..BrokerUsage::new(id(*broker), incarnation) };
+                self.liveness.reported(&usage);
+            }
+            self.pass(1, heard);
+        }
+    }
+
     /// The disks of these brokers hang for a second, twice.
     fn stall_twice(&mut self, brokers: &[i32]) {
         let others: Vec<i32> = ALL.into_iter().filter(|it| !brokers.contains(it)).collect();
@@ -236,6 +252,50 @@ fn broker_that_two_peers_cannot_reach_is_sick() {
         assert_eq!(world.sick(), [(target, Sickness::Unreachable)]);
         assert_eq!(world.liveness.reason_to_resign(&world.image).is_some(), target == 1);
     }
+}
+
+#[test]
+fn one_end_of_a_cut_is_in_quarantine_until_it_is_mended() {
+    let rows = [
+        (vec![(2, 3), (3, 2)], 2),
+        (vec![(2, 3)], 3),
+        // The controller is spared.
+        (vec![(2, 1)], 2),
+        (vec![(3, 1), (3, 2)], 3),
+    ];
+    for (links, end) in rows {
+        let mut world = World::with_voters(3);
+        world.cut(&links, 4, &ALL);
+        assert_eq!(world.sick(), [], "{links:?}");
+        for _ in 0..30 {
+            world.cut(&links, 2, &ALL);
+            assert_eq!(world.sick(), [(end, Sickness::Unreachable)], "{links:?}");
+        }
+        assert_eq!(world.liveness.cut_links().len(), links.len());
+        world.cut(&[], 2, &ALL);
+        assert_eq!(world.time_to_release(), 29, "{links:?}");
+    }
+}
+
+#[test]
+fn ends_of_a_cut_do_not_take_turns() {
+    let mut world = World::with_voters(3);
+    world.cut(&[(2, 3)], 6, &ALL);
+    world.cut(&[(3, 2)], 60, &ALL);
+    assert_eq!(world.sick(), [(3, Sickness::Unreachable)]);
+    world.liveness = Liveness::new(id(1), OPTIONS, world.now);
+    world.cut(&[(3, 2)], 60, &ALL);
+    assert_eq!(world.sick(), [(3, Sickness::Unreachable)], "the next controller agrees");
+}
+
+#[test]
+fn cut_is_no_sign_if_no_quarantine_would_help() {
+    let mut world = World::with_voters(4);
+    world.cut(&[(2, 1), (3, 4)], 20, &[1, 2, 3, 4]);
+    assert_eq!(world.sick(), [], "the cuts have no common end");
+    let mut world = World::with_voters(3);
+    world.cut(&[(2, 1)], 20, &[1, 2]);
+    assert_eq!(world.sick(), [], "no third broker could take over");
 }
 
 #[test]

@@ -15,6 +15,11 @@ fn lossy(brokers: &[i32], percent: u32) -> impl Fn(i32, i32) -> Option<u32> {
     move |from, to| Some(if brokers.contains(&from) || brokers.contains(&to) { percent } else { 0 })
 }
 
+/// A network in which only the link between these brokers loses `percent` of its round trips.
+fn lossy_link(ends: [i32; 2], percent: u32) -> impl Fn(i32, i32) -> Option<u32> {
+    move |from, to| Some(if ends.contains(&from) && ends.contains(&to) { percent } else { 0 })
+}
+
 impl World {
     /// Lets `seconds` pass in which all brokers send heartbeats, and probes are unsteady.
     fn run_rounds(&mut self, seconds: u32, network: Network<'_>, random: &mut fastrand::Rng) {
@@ -71,12 +76,37 @@ fn only_the_lossy_brokers_are_blamed() {
 }
 
 #[test]
+fn one_end_of_a_lossy_link_is_blamed() {
+    for percent in [36, 60] {
+        check(3, &lossy_link([2, 3], percent), &[3]);
+        check(3, &lossy_link([1, 2], percent), &[2]);
+        check(5, &lossy_link([4, 5], percent), &[5]);
+    }
+}
+
+#[test]
+fn broker_with_late_probes_measures_its_links() {
+    let mut world = World::with_voters(7);
+    let mut witnesses_after = |ms| {
+        let probe_time = Some(Duration::from_millis(ms));
+        world.liveness.reported(&BrokerUsage { probe_time, ..BrokerUsage::new(id(6), 6) });
+        world.liveness.begin_loss_round(&world.image)
+    };
+    assert!(witnesses_after(900).is_empty());
+    assert!(witnesses_after(950).is_empty(), "the network is slow, but steady");
+    assert_eq!(witnesses_after(1_200), [6, 1, 2, 3].map(id));
+    world.liveness.measured(id(6), &[MeasuredLoss { peer: id(7), percent: 50 }]);
+    world.run_rounds(10, &lossy_link([6, 7], 50), &mut fastrand::Rng::with_seed(1));
+    assert_eq!(world.sick(), [(7, Sickness::PacketLoss)]);
+}
+
+#[test]
 fn loss_without_a_single_culprit_blames_nobody() {
     check(3, &lossy(&[], 0), &[]);
     check(3, &lossy(&[3], 2), &[]);
     check(3, &lossy(&ALL, 20), &[]);
     check(3, &lossy(&[2, 3], 20), &[]);
-    check(3, &|from, to| Some(if from + to == 5 { 30 } else { 0 }), &[]);
+    check(3, &lossy_link([2, 3], 2), &[]);
     check(3, &|from, to| (from != 3 && to != 3).then_some(30), &[]);
     // The link between two racks.
     for brokers in [4, 5] {

@@ -93,6 +93,7 @@ fn calls() -> Vec<ClusterCall> {
             replicas: vec![(partition(), 800)],
             other_replica_bytes_max: 100,
             shared: Vec::new(),
+            probe_time: None,
         }),
         ClusterCall::DescribeBalance,
         ClusterCall::CheckDirectory {
@@ -165,15 +166,20 @@ fn calls_and_replies_read_back() {
 }
 
 #[test]
-fn only_a_report_with_shared_disks_has_version_2() {
+fn only_a_report_with_later_fields_has_version_2() {
     let shared = vec![(DirectoryId::from_bytes([8; 16]), DirectoryId::from_bytes([7; 16]))];
     let plain = BrokerUsage::new(BrokerId::new(3), 7);
     let call = ClusterCall::ReportUsage(BrokerUsage { shared, ..plain.clone() });
+    let probe_time = Some(Duration::from_millis(9));
+    let timed = ClusterCall::ReportUsage(BrokerUsage { probe_time, ..plain.clone() });
     let former = ClusterCall::ReportUsage(plain).encode();
     assert_eq!(former[..2], [0, 1]);
-    let expected = [&[0, 2], &former[2..], &[0, 0, 0, 1], &[8; 16], &[7; 16]].concat();
+    let expected = [&[0, 2], &former[2..], &[0, 0, 0, 1], &[8; 16], &[7; 16], &[0]].concat();
     assert_eq!(call.encode(), expected);
     assert_eq!(ClusterCall::decode(call.encode()), Ok(call));
+    let expected = [&[0, 2], &former[2..], &[0, 0, 0, 0], &[1, 0, 0, 0, 9]].concat();
+    assert_eq!(timed.encode(), expected);
+    assert_eq!(ClusterCall::decode(timed.encode()), Ok(timed));
 }
 
 #[test]
