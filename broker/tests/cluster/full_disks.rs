@@ -1,9 +1,10 @@
-//! Groups, queues and transactions go on while all disks are full.
+//! Groups, queues and transactions go on while disks are full.
 
 use std::time::Duration;
 
 use thalweg_client::{
-    Acknowledgement, Client, NewQueue, NewTopic, Offset, Record, StartAt, Verdict,
+    Acknowledgement, Client, Compression, ErrorCode, NewQueue, NewTopic, Offset, Producer, Record,
+    StartAt, Verdict,
 };
 use thalweg_cluster::OFFSETS_TOPIC;
 use thalweg_harness::{until, until_async};
@@ -109,27 +110,62 @@ async fn queue_finishes_jobs_and_writes_dead_letters() {
     }
 }
 
-/// The disks fill one after the other, so full followers get records that precede the markers.
 #[tokio::test]
 #[ignore = "slow: takes seconds"]
 async fn open_transactions_end() {
-    for brokers in [1, 3] {
+    for (brokers, full) in [(1, 1..=1), (3, 1..=3), (3, 2..=3)] {
         let scene = Scene::start(brokers).await;
         let client = &scene.client;
         let mut aborting = within(client.producer().transactional("aborting")).await.unwrap();
         let mut committing = within(client.producer().transactional("committing")).await.unwrap();
-        for broker in 2..=brokers {
-            scene.fill(broker).await;
-        }
         let mut aborted = within(aborting.begin()).await.unwrap();
         let mut committed = within(committing.begin()).await.unwrap();
         for (transaction, value) in [(&mut aborted, "aborted"), (&mut committed, "committed")] {
             within(transaction.send(Record::to("events").value(value))).await.unwrap();
             within(transaction.flush()).await.unwrap();
         }
-        scene.fill(1).await;
+        for broker in full.rev() {
+            scene.fill(broker).await;
+        }
         within(aborted.abort()).await.unwrap();
         within(committed.commit()).await.unwrap();
         assert_eq!(read_values(client, "events", 2).await, ["first", "committed"]);
     }
+}
+
+/// The reserve of the followers is too small for the large record, so no marker could follow it.
+#[tokio::test]
+#[ignore = "slow: takes seconds"]
+async fn new_records_leave_the_reserve_of_full_followers() {
+    let scene = Scene::start(3).await;
+    let client = &scene.client;
+    let mut committing = within(client.producer().transactional("committing")).await.unwrap();
+    let mut transaction = within(committing.begin()).await.unwrap();
+    within(transaction.send(Record::to("events").value("committed"))).await.unwrap();
+    within(transaction.flush()).await.unwrap();
+    for broker in 2..=3 {
+        scene.fill(broker).await;
+    }
+    partition_until(client, "events", "broker 1 leads", |it| it.leader.get() == 1).await;
+    let is_refused = |producer: &Producer| {
+        producer.last_error().is_some_and(|error| error.code() == Some(ErrorCode::StorageFull))
+    };
+    let steady = client.producer().build().await.unwrap();
+    until("the leader refuses small records", || {
+        drop(steady.try_send(&Record::to("events").value("small")).unwrap());
+        is_refused(&steady)
+    })
+    .await;
+
+    let producer = client.producer().compression(Compression::None).build().await.unwrap();
+    let large = "0".repeat(800 << 10);
+    let receipt = producer.send(Record::to("events").value(large.as_str())).await.unwrap();
+    until("the leader refuses the large record", || is_refused(&producer)).await;
+    within(transaction.commit()).await.unwrap();
+    assert_eq!(read_values(client, "events", 2).await, ["first", "committed"]);
+
+    for disk in &scene.disks {
+        disk.set_capacity(None);
+    }
+    within(receipt).await.unwrap();
 }

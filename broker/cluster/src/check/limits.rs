@@ -32,6 +32,8 @@ pub(super) fn stopped_topics(image: &Image, shows: impl Fn(&str) -> bool) -> Vec
         let cause = match &in_force.stop.cause {
             StopCause::Limit { name, .. } => (None, name.as_str()),
             StopCause::Flood { topic, .. } => (Some(*topic), ""),
+            // The broker of a full disk has its own entry.
+            StopCause::Full => continue,
         };
         let stopped = StoppedTopics { in_force, names: Vec::new() };
         by_cause.entry(cause).or_insert(stopped).names.push(topic.name.as_str());

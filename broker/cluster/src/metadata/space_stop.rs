@@ -44,6 +44,8 @@ variants! {
             growth_bytes: u64,
             free_bytes: u64,
         } = 2,
+        /// The disk is read-only, so its followers copy into the reserve. From metadata version 9.
+        Full = 3,
     }
 }
 
@@ -60,6 +62,7 @@ impl SpaceStop {
                 readable_size(*growth_bytes),
                 readable_size(*free_bytes)
             ),
+            StopCause::Full => format!("too few in-sync replicas have space, and {disk} is full"),
         }
     }
 
@@ -70,7 +73,7 @@ impl SpaceStop {
                 let setting = shell_word(&format!("{name}=SIZE"));
                 format!("raise the limit with `thalweg cluster set {setting}`")
             }
-            StopCause::Flood { .. } => "add space".to_owned(),
+            StopCause::Flood { .. } | StopCause::Full => "add space".to_owned(),
         }
     }
 
@@ -88,7 +91,7 @@ impl SpaceStop {
     pub const fn flooding_topic(&self) -> Option<TopicId> {
         match self.cause {
             StopCause::Flood { topic, .. } => Some(topic),
-            StopCause::Limit { .. } => None,
+            StopCause::Limit { .. } | StopCause::Full => None,
         }
     }
 }

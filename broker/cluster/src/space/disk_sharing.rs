@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | limit | the bytes of its topics exceed it | they fall to 95 % of it, or the limit changes |
 //! | flood | a topic's [growth](super::growth) exceeds the free space, and 1 % of the capacity | its growth falls to half of the free space |
+//! | full | the disk becomes read-only, and there are other brokers to tell | it takes writes again |
 //!
 //! So no topic takes more of the last space than it leaves free: one flood stops at 92.5 %, and
 //! resumes at 90 %. A flood is stopped only while another topic without a stop was written in the
@@ -50,7 +51,10 @@ pub struct DiskSharing {
     broker: BrokerId,
     /// `None` while floods are not stopped.
     growth: Option<Growth>,
+    /// The stops of limits and floods.
     stops: Vec<SpaceStop>,
+    /// The stop of a full disk. Only the leaders on other disks need it.
+    full: Option<SpaceStop>,
     limits: Vec<LimitUse>,
     flood_bytes_min: Option<u64>,
     /// The bytes of the stopped topics, and since when they have not fallen.
@@ -101,19 +105,35 @@ impl DiskSharing {
     pub fn resume(image: &Image, broker: BrokerId, directory: DirectoryId) -> Self {
         let mut stops = image.space_stops(broker).to_vec();
         stops.retain(|stop| stop.directory == directory);
+        let full = stops.iter().find(|stop| stop.cause == StopCause::Full).cloned();
+        stops.retain(|stop| stop.cause != StopCause::Full);
         let mut growth = Growth::of(stops.iter().filter_map(|stop| match stop.cause {
             StopCause::Flood { topic, growth_bytes, .. } => Some((topic, growth_bytes)),
-            StopCause::Limit { .. } => None,
+            StopCause::Limit { .. } | StopCause::Full => None,
         }));
         if planted(Defect::ForgetGrowth) {
             growth = Growth::default();
         }
         let growth = Some(growth);
-        Self { broker, growth, stops, limits: Vec::new(), flood_bytes_min: None, stopped: None }
+        Self {
+            broker,
+            growth,
+            stops,
+            full,
+            limits: Vec::new(),
+            flood_bytes_min: None,
+            stopped: None,
+        }
     }
 
+    /// The stops of limits and floods.
     pub fn stops(&self) -> &[SpaceStop] {
         &self.stops
+    }
+
+    /// The stops for the metadata: those of limits and floods, and that of a full disk.
+    pub fn reported_stops(&self) -> impl Iterator<Item = &SpaceStop> {
+        self.stops.iter().chain(&self.full)
     }
 
     /// All limits of the cluster, as of the last measurement.
@@ -156,6 +176,8 @@ impl DiskSharing {
         let steady = self.stopped.filter(|(former, _)| is_unchanged && bytes >= *former);
         self.stopped = Some((bytes, steady.map_or(disk.time, |(_, since)| since)));
         self.stops = stops;
+        let can_tell = image.brokers().len() > 1 && image.metadata_version() >= SAFE_DEFAULTS_SINCE;
+        self.full = (can_tell && disk.free_bytes == 0).then(|| stop_on(disk, StopCause::Full));
         topics.into_iter().map(|topic| (topic.id, topic.allowance)).collect()
     }
 

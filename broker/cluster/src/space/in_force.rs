@@ -5,6 +5,9 @@
 //! of a recently written topic on that disk keeps `min.insync.replicas` on other disks. So one
 //! small disk stops no topic, unless its filling would stop one anyway. A full disk makes its
 //! broker unready, so the cluster spares the disks of only one broker at a time.
+//!
+//! A partition also takes no records while it needs a full follower for its `min.insync.replicas`.
+//! New records would use up that follower's reserve, so no marker or dead letter could follow.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,6 +26,7 @@ type DiskId = (BrokerId, DirectoryId);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StopsInForce {
     disks: BTreeMap<DiskId, Vec<StopInForce>>,
+    full_disks: BTreeMap<DiskId, SpaceStop>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +50,11 @@ impl StopsInForce {
     /// Visits the partitions only while a disk is flooded.
     pub fn of(image: &Image) -> Self {
         let mut current = Vec::new();
+        let mut full_disks = BTreeMap::new();
         for (broker, stops) in image.space_stops.iter() {
+            for stop in stops.iter().filter(|stop| stop.cause == StopCause::Full) {
+                full_disks.insert((*broker, stop.directory), stop.clone());
+            }
             let with_topics = |stop| Some((*broker, Covered::by(image, stop)?, stop));
             current.extend(stops.iter().filter_map(with_topics));
         }
@@ -70,18 +78,37 @@ impl StopsInForce {
                 disks.entry(disk).or_default().push(in_force);
             }
         }
-        Self { disks }
+        Self { disks, full_disks }
     }
 
     pub fn is_empty(&self) -> bool {
-        self.disks.is_empty()
+        self.disks.is_empty() && self.full_disks.is_empty()
     }
 
     pub fn count_on(&self, broker: BrokerId, directory: DirectoryId) -> usize {
         self.disks.get(&(broker, directory)).map_or(0, Vec::len)
     }
 
-    /// A stop for which the partition takes no records.
+    /// Why the leader of the partition refuses new records, with the remedy.
+    pub fn refusal(&self, topic: &Topic, partition: &Partition) -> Option<String> {
+        let held = self.holding(topic, partition).map(|stop| stop.explanation(topic));
+        held.or_else(|| self.refusal_for_full_follower(topic, partition))
+    }
+
+    /// A full leader refuses by itself, and names its own disk.
+    fn refusal_for_full_follower(&self, topic: &Topic, partition: &Partition) -> Option<String> {
+        if self.full_disks.is_empty() || !topic.is_user_topic() {
+            return None;
+        }
+        let with_stop = |disk: DiskId| Some((disk.0, self.full_disks.get(&disk)?));
+        let full: Vec<_> = in_sync_disks(partition).filter_map(with_stop).collect();
+        let (follower, stop) = full.first()?;
+        let is_leader_full = full.iter().any(|(broker, _)| *broker == partition.leader);
+        let is_needed = partition.isr.len() < topic.insync_replicas_min() + full.len();
+        (is_needed && !is_leader_full).then(|| stop.explanation(*follower))
+    }
+
+    /// A limit or a flood for which the partition takes no records.
     pub fn holding(&self, topic: &Topic, partition: &Partition) -> Option<&StopInForce> {
         if self.is_empty() || !topic.is_user_topic() {
             return None;
@@ -95,7 +122,7 @@ impl StopsInForce {
         })
     }
 
-    /// A stop for which some partition of the topic takes no records.
+    /// A limit or a flood for which some partition of the topic takes no records.
     pub fn holding_any(&self, topic: &Topic) -> Option<&StopInForce> {
         topic.partitions.iter().find_map(|partition| self.holding(topic, partition))
     }
@@ -116,7 +143,8 @@ impl StopInForce {
 }
 
 impl Covered {
-    /// `None` if the stop has lost its cause, although its broker has not withdrawn it yet.
+    /// `None` if the stop has lost its cause, although its broker has not withdrawn it yet, and for
+    /// a full disk, which concerns single partitions.
     fn by(image: &Image, stop: &SpaceStop) -> Option<Self> {
         match &stop.cause {
             StopCause::Limit { name, value } => {
@@ -127,6 +155,7 @@ impl Covered {
                 let topic = image.live_topic(*topic).filter(|_| image.shares_disks())?;
                 Some(Self::Topic(topic.id))
             }
+            StopCause::Full => None,
         }
     }
 

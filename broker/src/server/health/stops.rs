@@ -190,7 +190,7 @@ impl WatchedDisk<'_> {
     fn stops_of_directories(&self) -> Vec<SpaceStop> {
         let mut copies = Vec::new();
         for directory in self.directories.iter().map(|it| it.dir().directory_id()) {
-            let stops = self.sharing.stops().iter();
+            let stops = self.sharing.reported_stops();
             copies.extend(stops.map(|stop| SpaceStop { directory, ..stop.clone() }));
         }
         copies
@@ -208,7 +208,7 @@ impl WatchedDisk<'_> {
             || usage.is_exceeded_by(usage.log_bytes, DiskUsage::FILLED_PERCENT)
             || usage.free_bytes.saturating_sub(free_bytes) > usage.free_bytes / 16;
         // The space of a deleted segment is free only once its readers have finished.
-        !self.sharing.stops().is_empty()
+        self.sharing.reported_stops().next().is_some()
             || self.online().next().is_none()
             || has_changed && (is_urgent || last.time.elapsed() >= RELAXED_INTERVAL)
     }
@@ -277,6 +277,7 @@ impl WatchedDisk<'_> {
             StopCause::Flood { topic: id, .. } => {
                 image.topic(*id).map_or_else(|| id.to_string(), |it| it.public_name().to_string())
             }
+            StopCause::Full => stop.path.clone(),
         };
         let stops = self.sharing.stops();
         for stop in stops.iter().filter(|stop| !stop.is_among(former)) {

@@ -108,7 +108,7 @@ impl Site {
             disk.allowances = disk.sharing.measure(image, &disk.measured, obeyed);
             disk.measured.appended.clear();
             let broker_epoch = self.cluster.epoch(broker);
-            let stops = disk.sharing.stops().to_vec();
+            let stops = disk.sharing.reported_stops().cloned().collect();
             let broker = id(broker);
             let report = ControllerRequest::ReportSpaceStops { broker, broker_epoch, stops };
             self.cluster.submit(&report).unwrap();
@@ -146,6 +146,12 @@ impl Site {
     fn is_stopped(&self, name: &str) -> bool {
         let image = &self.cluster.image;
         StopsInForce::of(image).holding_any(image.topic_named(name).unwrap()).is_some()
+    }
+
+    fn refusal(&self, name: &str) -> Option<String> {
+        let image = &self.cluster.image;
+        let topic = image.topic_named(name).unwrap();
+        StopsInForce::of(image).refusal(topic, image.partition(self.partition(name)).unwrap())
     }
 
     /// The bytes on the disk of broker 1.
@@ -345,6 +351,36 @@ fn limit_covers_its_topics_together() {
     assert!(!site.is_stopped("flood"));
     site.measure();
     assert!(!site.is_stopped("flood"), "a changed limit is judged anew");
+}
+
+#[test]
+fn leader_refuses_records_while_it_needs_a_full_follower() {
+    for (full, fenced, is_refused) in [
+        (vec![3], None, false),
+        (vec![2, 3], None, true),
+        (vec![2], Some(3), true),
+        (vec![3], Some(3), false),
+        (vec![1, 2, 3], None, false),
+    ] {
+        let mut site = Site::new(&[CAPACITY; 3]);
+        let topic = site.cluster.image.topic_named("steady").unwrap();
+        assert_eq!(topic.insync_replicas_min(), 2, "vacuous");
+        for broker in &full {
+            site.copy("steady", *broker, CAPACITY);
+        }
+        if let Some(broker) = fenced {
+            site.cluster.fence(broker);
+        }
+        site.restart(2);
+        let reason = "too few in-sync replicas have space, and /data of broker 2 is full";
+        let expected = is_refused.then(|| format!("{reason}; add space"));
+        assert_eq!(site.refusal("steady"), expected, "{full:?}, {fenced:?}");
+        assert!(!site.is_stopped("steady") && site.problems(true).is_empty());
+
+        site.disk(2).capacity = 2 * CAPACITY;
+        site.measure();
+        assert_eq!(site.refusal("steady"), None, "{full:?}, {fenced:?}");
+    }
 }
 
 #[test]

@@ -20,7 +20,7 @@ impl Assignment {
 
     /// Why the partition takes no records, with the remedy.
     pub(super) fn space_stop(&self, topic: &Topic, entry: &Partition) -> Option<String> {
-        self.space_stops.holding(topic, entry).map(|stop| stop.explanation(topic))
+        self.space_stops.refusal(topic, entry)
     }
 
     fn set_space_stops(&self, topic: &Topic) {
