@@ -16,14 +16,14 @@
 //!     trusted     -> Jumped : the clock leaves the reference
 //!     Jumped      -> trusted: the clock returns to the reference
 //!     Jumped, Unconfirmed -> trusted: each step lasts 24 hours, or an operator confirms the clock
-//!     Unconfirmed -> LongStop: there is no other broker, and the stop seems longer than a day
+//!     Unconfirmed -> LongStop: there is no other broker, and the stop seems longer than a restart
 //!     LongStop    -> trusted: the clock is corrected or confirmed, has waited, or a disk is full
 //! ```
 //!
 //! A single broker cannot tell a long stop from a clock that was set ahead during the stop. So it
-//! trusts the length of a night at once, that of a long weekend after ten minutes of running, that
-//! of a holiday after an hour, and any longer time after 24 hours. Short runs add up, and the
-//! longest stop between them decides the wait.
+//! trusts the length of a restart at once, that of a night or a long weekend after ten minutes of
+//! running, that of a holiday after an hour, and any longer time after 24 hours. Short runs add up,
+//! and the longest stop between them decides the wait. A step ahead during the wait is a jump.
 //!
 //! | state | things expire by |
 //! |---|---|
@@ -67,8 +67,9 @@ const STORED_WAIT_STEP: Duration = Duration::from_mins(1);
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1_000;
 
-/// The longest stop that needs no witness.
-const SHORT_STOP_MS_MAX: i64 = DAY_MS;
+/// The longest stop that needs no witness: the age of the stored reference, and a reboot. A clock
+/// that is set to another time zone is further ahead.
+const SHORT_STOP_MS_MAX: i64 = STORE_INTERVAL_MS + 5 * 60 * 1_000;
 
 /// The longest stop that counts as a weekend.
 const WEEKEND_MS_MAX: i64 = 4 * DAY_MS;
@@ -167,7 +168,7 @@ pub enum ClockDistrust {
     Differs { ahead_ms: i64, brokers: usize },
     /// The clock has left the reference, and too few brokers have answered since.
     Jumped { ahead_ms: i64 },
-    /// The clock has advanced by more than a day while the broker was stopped. `ahead_ms` is the
+    /// The clock has advanced by 15 minutes or more while the broker was stopped. `ahead_ms` is the
     /// longest of the stops that are not accepted yet.
     LongStop { ahead_ms: i64 },
 }
@@ -183,7 +184,7 @@ impl ClockDistrust {
         }
     }
 
-    /// Whether a weekend explains the clock. That is ordinary, so only expiry waits.
+    /// Whether a night or a weekend explains the clock. That is ordinary, so only expiry waits.
     pub const fn is_weekend(self) -> bool {
         matches!(self, Self::LongStop { ahead_ms } if ahead_ms < WEEKEND_MS_MAX)
     }
@@ -224,6 +225,11 @@ impl fmt::Display for ClockDistrust {
                 "the clock has jumped {} by {} s",
                 if ahead_ms > 0 { "ahead" } else { "back" },
                 seconds(ahead_ms),
+            ),
+            Self::LongStop { ahead_ms } if ahead_ms < DAY_MS => write!(
+                f,
+                "the clock has advanced by {} minutes while this broker was stopped",
+                seconds(ahead_ms) / 60
             ),
             Self::LongStop { ahead_ms } => write!(
                 f,
@@ -317,6 +323,8 @@ pub(crate) struct ClockTrust {
     since_stop: Option<Duration>,
     /// The stops before the last one. They count only with `since_stop`.
     earlier_stops: StoredStops,
+    /// The clock offset when the wait after a long stop began in this process.
+    after_stop_ms: Option<i64>,
     steps: Steps,
     observed: Monotonic,
 }
@@ -330,6 +338,7 @@ impl ClockTrust {
             downtime_ms_max: None,
             since_stop: None,
             earlier_stops: StoredStops::default(),
+            after_stop_ms: None,
             steps: Steps::default(),
             observed: sample.now,
         }
@@ -449,8 +458,9 @@ impl ClockTrust {
         self.since_stop = Some(waited);
         self.steps = Steps::default();
         let stop = ClockDistrust::LongStop { ahead_ms: self.longest_stop_ms(sample) };
+        let after_stop_ms = *self.after_stop_ms.get_or_insert(sample.offset_ms());
         if waited >= stop.wait() {
-            self.trust(sample.offset_ms(), Witness::Own);
+            self.trust(after_stop_ms.min(sample.offset_ms()), Witness::Own);
         }
     }
 

@@ -104,12 +104,18 @@ fn jump_is_untrusted_through_a_restart_until_the_command() {
     assert_eq!(resumed.stdout, "broker 1 resumes its expiry by age\n");
     await_deletion(&broker);
 
-    // A night is no jump.
+    // A night may be a clock in another time zone, so it waits, too.
     broker.run(&["topic", "alter", TOPIC, "--config", "retention.ms=13h"]).good();
     broker.run_with(&["produce", TOPIC], b"two\n").good();
     assert_eq!(broker.stop(), 0);
     shim.shift_clock(MONTH + 16 * HOUR);
-    await_deletion(&start());
+    let broker = start();
+    broker.run(&["topic", "create", "witness", "--config", "retention.bytes=0"]).good();
+    broker.run_with(&["produce", "witness"], b"gone\n").good();
+    broker.metrics_until("a deletion", |now| now.sum("thalweg_removed_segments_total", "") > 0.0);
+    assert_eq!(records(&broker).stdout, "two\n");
+    broker.run(&["cluster", "resume-expiry", "1"]).good();
+    until_blocking("the record is deleted", || records(&broker).stdout.is_empty());
 }
 
 #[test]

@@ -353,11 +353,11 @@ fn step_back_during_a_stop_gets_no_older_wait() {
 }
 
 #[test]
-fn suspension_night_and_drift_are_no_jumps() {
+fn suspension_restart_and_drift_are_no_jumps() {
     let mut broker = Broker::single();
     broker.pass(MONTH);
     assert_eq!(broker.distrust(), None);
-    broker.restart(23 * HOUR, 0);
+    broker.restart(HOUR / 5, 0);
     for _ in 0..2_000 {
         assert_eq!(broker.distrust(), None);
         broker.error_ms += 5;
@@ -367,9 +367,8 @@ fn suspension_night_and_drift_are_no_jumps() {
 
 #[test]
 fn leap_during_a_stop_is_untrusted_until_it_is_corrected() {
-    for (ahead_ms, restarts) in
-        [(3 * DAY_MS, false), (5 * DAY_MS, false), (12 * MONTH, false), (12 * MONTH, true)]
-    {
+    let leaps = [HOUR / 2, 22 * HOUR, 3 * DAY_MS, 5 * DAY_MS, 12 * MONTH];
+    for (ahead_ms, restarts) in leaps.into_iter().flat_map(|leap| [(leap, false), (leap, true)]) {
         let mut broker = Broker::single();
         broker.restart(HOUR, ahead_ms);
         broker.pass(HOUR / 12);
@@ -379,13 +378,24 @@ fn leap_during_a_stop_is_untrusted_until_it_is_corrected() {
             broker.restart(HOUR, 0);
         }
         broker.set_clock(0);
+        broker.pass(HOUR / 12);
         assert_eq!((broker.distrust(), broker.expiry_error_ms()), (None, Some(0)));
     }
 }
 
 #[test]
+fn step_during_the_wait_after_a_stop_is_a_jump() {
+    let mut broker = Broker::single();
+    broker.restart(8 * HOUR, 0);
+    broker.set_clock(DAY_MS);
+    broker.pass(HOUR / 6);
+    assert_eq!(broker.distrust(), Some(Jumped { ahead_ms: DAY_MS }));
+    assert_eq!(broker.expiry_error_ms(), Some(0));
+}
+
+#[test]
 fn short_runs_add_up_to_the_wait_after_a_long_stop() {
-    for (stop_ms, runs) in [(2 * DAY_MS, 1), (14 * DAY_MS, 6), (12 * MONTH, 24 * 6)] {
+    for (stop_ms, runs) in [(HOUR, 1), (2 * DAY_MS, 1), (14 * DAY_MS, 6), (12 * MONTH, 24 * 6)] {
         let mut broker = Broker::single();
         broker.restart(stop_ms, 0);
         for _ in 0..runs {
@@ -463,6 +473,7 @@ fn clock_may_be_corrected_during_or_after_a_restart() {
             broker.set_clock(ahead_ms);
             broker.restart(HOUR, at_start);
             broker.set_clock(0);
+            broker.pass(HOUR / 6);
             assert_eq!((broker.distrust(), broker.stamp_error_ms()), (None, 0));
             broker.set_clock(HOUR);
             assert_eq!(broker.distrust(), Some(Jumped { ahead_ms: HOUR }));
