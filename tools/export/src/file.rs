@@ -42,6 +42,7 @@ pub struct Options {
     /// Where to start: beginning, an offset, a time (2018-02-01T12:30:00Z, @milliseconds), or how
     /// long ago (1h)
     #[arg(long, value_name = "POSITION", default_value = "beginning", allow_hyphen_values = true)]
+    #[arg(value_parser = StartFrom::parse_without_last)]
     from: StartFrom,
 
     /// The JSON Schema that gives columns to plain JSON: SUBJECT or SUBJECT@VERSION

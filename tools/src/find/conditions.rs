@@ -79,11 +79,13 @@ pub(crate) struct Conditions {
     /// The oldest position to search: beginning, an offset, a time (2018-02-01T12:30:00Z,
     /// @milliseconds), or how long ago (1h)
     #[arg(long, value_name = "POSITION", default_value = "beginning", allow_hyphen_values = true)]
+    #[arg(value_parser = StartFrom::parse_without_last)]
     from: StartFrom,
 
     /// Search only before this position, written as for --from. Times select exactly the records
     /// whose timestamps lie between them
     #[arg(long, value_name = "POSITION", default_value = "end", allow_hyphen_values = true)]
+    #[arg(value_parser = EndBefore::parse_without_last)]
     until: EndBefore,
 
     /// The partition (default: all of them)

@@ -38,6 +38,7 @@ pub(crate) struct RunArgs {
     /// Where a new table or a new history begins: beginning (the default), end, an offset, a moment
     /// such as 2018-02-01, or how long ago, such as 1h
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true)]
+    #[arg(value_parser = StartFrom::parse_without_last)]
     from: Option<StartFrom>,
     /// Go on with new records until a signal arrives
     #[arg(short, long)]

@@ -132,3 +132,12 @@ fn first_rows_need_a_registry_that_knows_their_ids() {
     accepted.failed(0, &["a row is undecoded: the cluster's registry has no schema 7"]);
     assert_eq!(lake.rows("orders").len(), 1);
 }
+
+#[test]
+fn negative_start_gets_no_advice_of_another_command() {
+    let lake = Lake::start(1);
+    for words in ["run orders --from=-5", "file orders --from=-5"] {
+        let refused = lake.export(words).failed(2, &["expected: beginning"]);
+        assert!(!refused.stderr.contains("--last"), "{refused:?}");
+    }
+}

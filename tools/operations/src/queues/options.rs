@@ -64,7 +64,8 @@ impl QueueOptions {
                 "a start applies only to added topics; `thalweg group reset` moves a queue",
             ));
         }
-        let StartFrom(start) = text.parse().map_err(|it: Wording| invalid("from", text, it))?;
+        let StartFrom(start) = StartFrom::parse_without_last(text)
+            .map_err(|expected| invalid("from", text, expected.into()))?;
         Ok(start)
     }
 

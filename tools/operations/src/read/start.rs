@@ -22,9 +22,15 @@ impl FromStr for StartFrom {
     type Err = Wording;
 
     fn from_str(text: &str) -> Result<Self, Wording> {
-        position(text).map(Self).ok_or_else(|| {
-            advice_for_negative(text).unwrap_or_else(|| expected_any_position().into())
-        })
+        Self::parse_without_last(text)
+            .map_err(|expected| advice_for_negative(text).unwrap_or_else(|| expected.into()))
+    }
+}
+
+impl StartFrom {
+    /// Parses the start for a command or a request that has no option `last`.
+    pub fn parse_without_last(text: &str) -> Result<Self, String> {
+        position(text).map(Self).ok_or_else(expected_any_position)
     }
 }
 
@@ -59,10 +65,16 @@ impl FromStr for EndBefore {
     type Err = Wording;
 
     fn from_str(text: &str) -> Result<Self, Wording> {
-        position(text).filter(|end| *end != StartAt::Earliest).map(Self).ok_or_else(|| {
-            advice_for_negative(text)
-                .unwrap_or_else(|| format!("expected: {LATER_POSITIONS}").into())
-        })
+        Self::parse_without_last(text)
+            .map_err(|expected| advice_for_negative(text).unwrap_or_else(|| expected.into()))
+    }
+}
+
+impl EndBefore {
+    /// Parses the end for a command or a request that has no option `last`.
+    pub fn parse_without_last(text: &str) -> Result<Self, String> {
+        let end = position(text).filter(|end| *end != StartAt::Earliest);
+        end.map(Self).ok_or_else(|| format!("expected: {LATER_POSITIONS}"))
     }
 }
 
@@ -126,6 +138,15 @@ mod tests {
         for text in ["beginning", "soon"] {
             let error = text.parse::<EndBefore>().unwrap_err().to_string();
             assert!(error.starts_with("expected: end; an offset"), "{error}");
+        }
+    }
+
+    #[test]
+    fn last_is_advised_only_where_it_exists() {
+        let start = StartFrom::parse_without_last("-5").unwrap_err();
+        let end = EndBefore::parse_without_last("-5").unwrap_err();
+        for error in [start, end] {
+            assert!(error.starts_with("expected: ") && !error.contains("last"), "{error}");
         }
     }
 

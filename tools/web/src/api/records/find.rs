@@ -110,8 +110,8 @@ impl FindQuery {
             return Err(HttpError::invalid("count is 0: expected at least 1"));
         }
         let cursor = |text: &str| text.parse::<SearchCursor>().map_err(|error| error.to_string());
-        let from = optional("from", self.from.as_deref(), str::parse)?;
-        let until = optional("until", self.until.as_deref(), str::parse)?;
+        let from = optional("from", self.from.as_deref(), StartFrom::parse_without_last)?;
+        let until = optional("until", self.until.as_deref(), EndBefore::parse_without_last)?;
         let limit = optional("bytes_max", self.bytes_max.as_deref(), bytes_max)?;
         let mut default = FindRequest::new(topic);
         if self.download.is_some() {

@@ -102,7 +102,7 @@ impl QueueFields {
 
     fn request(&self) -> Result<QueueRequest, HttpError> {
         // Checked here, so that a refusal has the label of its field.
-        form::optional("Start", &self.from, str::parse::<StartFrom>)?;
+        form::optional("Start", &self.from, StartFrom::parse_without_last)?;
         form::optional("Lock", &self.lock, values::duration_with_unit)?;
         form::optional("Back-off", &self.backoff, values::duration_with_unit)?;
         let options = QueueOptions {
