@@ -40,7 +40,6 @@ mod schema;
 mod schema_registry;
 mod security;
 mod serve;
-mod similar_topic;
 mod system;
 mod top;
 mod topic;

@@ -3,10 +3,9 @@
 use std::process::ExitCode;
 
 use thalweg_command::console::{Console, OutputFormat};
-use thalweg_command::{exit, signals};
+use thalweg_command::{exit, signals, similar_topic};
 
 use crate::cli::{self, Cli};
-use crate::similar_topic;
 
 /// Runs the command that the arguments of the process name.
 pub fn run() -> ExitCode {

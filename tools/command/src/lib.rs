@@ -21,6 +21,7 @@ pub mod registry;
 pub mod runtime;
 pub mod shown_options;
 pub mod signals;
+pub mod similar_topic;
 pub mod stderr;
 pub mod store;
 mod system;

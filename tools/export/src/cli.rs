@@ -6,7 +6,7 @@ use clap::{ArgAction, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use thalweg_command::connect::Connect;
 use thalweg_command::console::{Console, OutputFormat};
 use thalweg_command::registry::RegistryArgs;
-use thalweg_command::{exit, signals};
+use thalweg_command::{exit, signals, similar_topic};
 use thalweg_operations::Failure;
 use tokio::runtime::Builder;
 
@@ -83,7 +83,10 @@ pub fn run_program() -> ExitCode {
         result
     });
     let flushed = console.flush().map_err(Into::into);
-    result.and(flushed).map_or_else(|failure| exit::report(failure, format), |()| ExitCode::SUCCESS)
+    match result.and(flushed) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => exit::report(similar_topic::suggest(failure), format),
+    }
 }
 
 impl Cli {

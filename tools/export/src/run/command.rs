@@ -15,7 +15,7 @@ use thalweg_command::signals::EndSignals;
 use thalweg_operations::erase::EXPORT_GROUP_PREFIX;
 use thalweg_operations::read::StartFrom;
 use thalweg_operations::topics::TopicRegex;
-use thalweg_operations::{Failure, values};
+use thalweg_operations::{Failure, FailureSubject, values};
 use tokio::sync::mpsc;
 
 use super::resources::{Addition, ExportEvent, ExportOptions, ExportResources};
@@ -242,7 +242,15 @@ impl<'a> RunReport<'a> {
             return self.failures.pop_first().map_or(Ok(()), |(_, failure)| Err(failure));
         }
         let codes = self.failures.values().flat_map(Failure::codes).collect();
+        let mut subjects = self.failures.values().filter_map(Failure::subject);
+        let unknown = subjects.find(|it| matches!(it, FailureSubject::UnknownTopic(_))).cloned();
         let topics = values::names(self.failures.into_keys());
-        Err(Failure::failed(format!("the export of {topics} is incomplete")).with_codes(codes))
+        let failure = Failure::failed(format!("the export of {topics} is incomplete"));
+        let failure = failure.with_codes(codes);
+        Err(match unknown {
+            // The program then suggests a similar topic.
+            Some(subject) => failure.about(subject),
+            None => failure,
+        })
     }
 }

@@ -141,3 +141,11 @@ fn negative_start_gets_no_advice_of_another_command() {
         assert!(!refused.stderr.contains("--last"), "{refused:?}");
     }
 }
+
+#[test]
+fn mistyped_topic_gets_a_suggestion() {
+    let lake = Lake::start(1);
+    for words in ["file ordres", "run ordres", "run orders ordres"] {
+        lake.export(words).failed(1, &["hint: did you mean \"orders\"?"]);
+    }
+}

@@ -7,11 +7,12 @@
 use std::time::Duration;
 
 use thalweg_client::admin::TopicListing;
-use thalweg_command::connect;
-use thalweg_command::runtime::runtime;
 use thalweg_config::nearest;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::{FailureSubject, trash};
+
+use crate::connect;
+use crate::runtime::runtime;
 
 /// The longest delay of the error.
 const WAIT_MAX: Duration = Duration::from_secs(2);
@@ -19,8 +20,8 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 /// A shorter name is similar to others by chance.
 const NAME_CHARS_MIN: usize = 4;
 
-/// Adds a hint to the failure, if that is about an unknown topic.
-pub(crate) fn suggest(failure: Failure) -> Failure {
+/// Adds a hint to the failure, if that is about an unknown topic. Call it outside of a runtime.
+pub fn suggest(failure: Failure) -> Failure {
     let Some(FailureSubject::UnknownTopic(name)) = failure.subject() else { return failure };
     match hint_for(name) {
         Some(hint) => failure.with_first_hint(hint),
