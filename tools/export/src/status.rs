@@ -11,7 +11,7 @@ use thalweg_operations::{Failure, FailureKind};
 
 use crate::destination::ChosenTables;
 use crate::positions::{Positions, TableGap};
-use crate::run::{ends_early, partition_ranges};
+use crate::run::{ends_early, high_watermarks, partition_ranges};
 use crate::table::{Table, Totals};
 
 #[derive(Debug, Args)]
@@ -81,7 +81,7 @@ async fn log_ends(client: &Client, topic: &str, positions: &Positions) -> Result
         return Ok(Err("the topic has another id"));
     }
     let ranges = partition_ranges(client, &described, StartAt::Earliest).await?;
-    let ends = ranges.iter().map(|range| (range.partition.get(), range.log.end.get())).collect();
+    let ends = high_watermarks(&ranges);
     Ok(match ends_early(topic, &positions.topic_id, positions, &ends) {
         Some(_) => Err("the log has another history"),
         None => Ok(ends),

@@ -17,7 +17,7 @@ use thalweg_verdicts::Code;
 use thalweg_verdicts::table::export;
 use tokio::time::{Instant, sleep_until};
 
-use super::logs::{first_positions, partition_logs, partition_ranges, refusal};
+use super::logs::{first_positions, partition_logs, ranges_for_table, refusal};
 use super::resources::{ExportEvent, ExportOptions, ExportResources};
 use super::role::{ExporterRole, stalled_rounds_max};
 use super::round::{ExportRound, RoundPurpose};
@@ -184,7 +184,8 @@ impl TableExporter {
             let from = self.job.from.unwrap_or(StartAt::Earliest);
             self.exported = Some(create_table(&resources, &topic, from).await?);
         }
-        let mut ranges = partition_ranges(&resources.client, &topic, StartAt::Earliest).await?;
+        let positions = &self.exported().positions;
+        let mut ranges = ranges_for_table(&resources.client, &topic, positions).await?;
         if !resources.options.follow {
             self.limit_to_first_ends(&mut ranges).await?;
         }

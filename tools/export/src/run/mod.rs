@@ -25,7 +25,7 @@ mod transfer;
 pub(crate) use command::RunArgs;
 pub(crate) use exporter::catch_up;
 pub use exporter::{ExportJob, TableExporter};
-pub(crate) use logs::{partition_ranges, refusal};
+pub(crate) use logs::{high_watermarks, partition_ranges, refusal};
 pub(crate) use resources::READING_ROUNDS_MAX;
 pub use resources::{Addition, ExportEvent, ExportOptions, ExportResources};
 pub(crate) use round::ends_early;
