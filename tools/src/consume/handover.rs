@@ -11,7 +11,9 @@
 //! ```
 //!
 //! The last byte is sent only into an empty pipe, so that the reader has to come back for it. The
-//! last record is done when the reader has taken that byte, and is still there a moment later.
+//! last record is done when the reader has taken that byte, and is still there a moment later. The
+//! reader may still be working on it, so that record is taken back if the reader ends without
+//! coming back for more.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, Write};
@@ -33,7 +35,7 @@ const LAST_RECORD_WAIT: Duration = Duration::from_millis(250);
 const UNSENT_BYTES_MAX: usize = 64 * 1024;
 
 /// A record that is printed, and not done.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct PrintedRecord {
     /// The number of bytes up to its end.
     end: u64,
@@ -53,6 +55,8 @@ pub(super) struct Handover {
     progress_at: Instant,
     last_record_wait: Duration,
     printed: VecDeque<PrintedRecord>,
+    /// The records that count as done although the reader has taken nothing since.
+    presumed: VecDeque<PrintedRecord>,
     /// The offsets after the done records, until they are committed.
     done: BTreeMap<GroupPartition, (Offset, LeaderEpoch)>,
     /// The partitions of which a record was read, and not printed.
@@ -69,6 +73,7 @@ impl Handover {
             progress_at: Instant::now(),
             last_record_wait: LAST_RECORD_WAIT,
             printed: VecDeque::new(),
+            presumed: VecDeque::new(),
             done: BTreeMap::new(),
             skipped: BTreeSet::new(),
         }
@@ -112,6 +117,31 @@ impl Handover {
         self.last_record_wait = Duration::ZERO;
     }
 
+    /// Lets the reader end after its last record, unless further records wait for it.
+    pub(super) fn let_idle_reader_end(&mut self) {
+        if self.printed.is_empty() {
+            self.presumed.clear();
+        }
+    }
+
+    /// If the reader is gone, its last records are no longer done. Returns the offsets to which
+    /// their partitions go back.
+    pub(super) fn take_back(&mut self) -> BTreeMap<GroupPartition, Offset> {
+        let mut offsets = BTreeMap::new();
+        if !is_reader_gone() {
+            return offsets;
+        }
+        while let Some(record) = self.presumed.pop_back() {
+            if let Some(next) = record.next {
+                let offset = next.plus(-1);
+                self.done.insert(record.partition.clone(), (offset, LeaderEpoch::UNCHECKED));
+                offsets.insert(record.partition.clone(), offset);
+            }
+            self.printed.push_front(record);
+        }
+        offsets
+    }
+
     /// The number of printed records that are not done.
     pub(super) fn waiting(&self) -> usize {
         self.printed.len()
@@ -147,6 +177,7 @@ impl Handover {
     pub(super) fn forget(&mut self, partitions: &[GroupPartition]) {
         self.done.retain(|partition, _| !partitions.contains(partition));
         self.skipped.retain(|partition| !partitions.contains(partition));
+        self.presumed.retain(|record| !partitions.contains(&record.partition));
         for record in self.printed.iter_mut().filter(|it| partitions.contains(&it.partition)) {
             record.next = None;
         }
@@ -166,12 +197,16 @@ impl Handover {
         let taken = self.sent.saturating_sub(pipe.unread_bytes()?);
         if taken > self.taken {
             self.finish_up_to(self.taken);
+            self.presumed.clear();
             self.taken = taken;
             self.progress_at = Instant::now();
         }
         let is_empty = taken == self.sent;
         let has_stayed = !is_gone && self.stalled_for() >= self.last_record_wait;
         if is_empty && self.unsent.is_empty() && (has_stayed || self.last_record_wait.is_zero()) {
+            if !self.printed.is_empty() && !self.last_record_wait.is_zero() {
+                self.presumed.clone_from(&self.printed);
+            }
             self.finish_up_to(taken);
         }
         if is_gone && !self.printed.is_empty() {

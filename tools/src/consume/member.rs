@@ -2,8 +2,8 @@
 //! are [done](super::handover), and reports group events on standard error.
 //!
 //! Offsets are committed every second, before a partition is revoked, and at the end. So a kill or
-//! a failing reader can repeat lines. Only a reader that fails after it has emptied the pipe, and
-//! has come back for more or stayed for a moment, can miss a line.
+//! a failing reader can repeat lines. A reader can miss a line only if it reads ahead, or is still
+//! working on its last line when the member ends or gives the partition up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::{Future, poll_fn};
@@ -16,7 +16,7 @@ use futures_util::FutureExt;
 use thalweg_client::admin::GroupState;
 use thalweg_client::{
     Client, ConsumeError, ConsumedRecord, Consumer, Event, GroupEvent, GroupPartition, Offset,
-    TimestampMs,
+    StartAt, TimestampMs,
 };
 use thalweg_command::console::Console;
 use thalweg_command::signals::EndSignals;
@@ -201,6 +201,7 @@ impl Member<'_> {
                 },
             };
             // The signal may have ended the reader of the output, too.
+            self.output.let_idle_reader_end();
             drop(self.await_reader(INTERRUPTED_WAIT_MAX, console).await);
             return result_of(cause, self.args);
         }
@@ -377,6 +378,11 @@ impl Member<'_> {
     ) -> Result<MemberReport, Failure> {
         let group = values::printable(self.group);
         let written = self.output.advance(console).and_then(|()| self.output.end_line());
+        for (at, offset) in self.output.take_back() {
+            // Only a seek lets a commit go back. If it fails, so does the commit, which warns.
+            let start = StartAt::Offset(offset);
+            drop(self.consumer.seek(at.topic.as_str(), at.partition, start).await);
+        }
         if timeout(CLOSE_MAX, self.commit(console)).await.is_err() {
             console.note(
                 "warning: the last commit was not acknowledged; its records may be read again",

@@ -47,6 +47,11 @@ fn next_record(broker: &Broker) -> Option<usize> {
     ran.stdout.lines().next().map(|line| line.parse().unwrap())
 }
 
+fn committed(broker: &Broker) -> Option<u64> {
+    let described = broker.run(&["group", "describe", "billing", "--output", "json"]).good();
+    described.json()["partitions"][0]["committed"].as_u64()
+}
+
 #[test]
 fn reader_that_ends_early_skips_nothing() {
     // A shell reads single bytes, and `head` reads all of a small topic.
@@ -70,13 +75,32 @@ fn slow_reader_gets_its_progress_committed() {
     until_blocking("a commit follows the reader", || {
         take_lines(&mut reader, 1);
         taken += 1;
-        let described = broker.run(&["group", "describe", "billing", "--output", "json"]).good();
-        described.json()["partitions"][0]["committed"].as_u64() > Some(0)
+        committed(&broker) > Some(0)
     });
     drop(reader);
     assert_eq!(end_of(member).0, 1);
     let next = next_record(&broker).unwrap();
     assert!((1..taken).contains(&next), "{next} after {taken} records");
+}
+
+#[test]
+fn reader_that_fails_late_gets_its_last_record_again() {
+    // A fourth record does not come, stays in the pipe, or is the reader's last.
+    for (has_fourth, lines, expected) in [(false, 0, 2), (true, 0, 2), (true, 1, 3)] {
+        let (_folder, broker) = broker_with(3);
+        let (member, mut reader) = start(&broker, &["--follow"], 1);
+        take_lines(&mut reader, 3);
+        until_blocking("the third record is committed", || committed(&broker) == Some(3));
+        if has_fourth {
+            broker.run_with(&["produce", "orders"], b"3\n").good();
+        }
+        take_lines(&mut reader, lines);
+        let end = 3 + lines as u64;
+        until_blocking("the last record is committed", || committed(&broker) == Some(end));
+        drop(reader);
+        let (_, messages) = end_of(member);
+        assert_eq!(next_record(&broker), Some(expected), "{messages}");
+    }
 }
 
 #[test]
