@@ -27,7 +27,7 @@ const ISOLATION: &str = "share.isolation.level";
 const BACKOFF: &str = "share.retry.backoff.ms";
 
 /// A value of [`QUEUE_OFFSET_RESET`] that leaders take for `earliest`. When a share consumer
-/// creates the queue, its coordinator begins at the end of the topics that another group reads.
+/// creates the queue, its coordinator leaves out the records that another group may have processed.
 pub const EARLIEST_UNLESS_READ: &str = "earliest_unless_read";
 
 /// The longest name of a topic.
@@ -108,7 +108,7 @@ const KEYS: &[Key] = &[
         doc: "Whether a share consumer has created the queue by joining it. Retention and compaction wait for such a queue only until its workers have been gone for seven days." },
     Key { name: QUEUE_OFFSET_RESET, kind: Text, default: "latest",
         apply: |group, text| offset_reset(text, &mut group.offset_reset),
-        doc: "Where the queue begins in a topic without start offsets: earliest, latest, or a time ago such as by_duration:PT1H. A new queue gets earliest. If a share consumer creates it, it gets earliest_unless_read, and begins at the end of those of its topics that another group reads." },
+        doc: "Where the queue begins in a topic without start offsets: earliest, latest, or a time ago such as by_duration:PT1H. A new queue gets earliest. If a share consumer creates it, it gets earliest_unless_read, and leaves out the records that another group may have processed." },
     Key { name: "share.delivery.count.limit", kind: Int, default: "5",
         apply: |group, text| count(text, &(0..=32_767), &mut group.attempts_max),
         doc: "The most deliveries of a record. 0 is unlimited, so that a key never skips a failing record." },

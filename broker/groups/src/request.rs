@@ -443,8 +443,9 @@ pub enum Request {
     ExportQueue(String),
     /// Lists the starts of all queues of the shard.
     ListQueueStarts,
-    /// Asks which of these topics a group of the shard reads, other than the named group.
-    FindReadTopics(String, Vec<TopicId>),
+    /// Asks how far the groups of the shard, other than the named group, have read these
+    /// partitions.
+    FindReadOffsets(String, Vec<TopicPartition>),
     Join(Box<JoinGroup>),
     Sync(SyncGroup),
     ClassicHeartbeat(ClassicHeartbeat),
@@ -569,7 +570,7 @@ impl Request {
             | Self::WriteMarker(_)
             | Self::SuspectOrphans(_)
             | Self::ListQueueStarts
-            | Self::FindReadTopics(..)
+            | Self::FindReadOffsets(..)
             | Self::AbortOrphan(..) => "",
         }
     }
@@ -628,5 +629,7 @@ pub enum ShardResponse {
     Topics(Vec<TopicId>),
     Exported(Vec<ExportedSaves>),
     QueueStarts(Vec<QueueStarts>),
+    /// Leaves out the partitions that no group reads. An offset may lie beyond the log end.
+    ReadOffsets(Vec<(TopicPartition, Offset)>),
     InMerge(GroupInMerge),
 }

@@ -79,8 +79,8 @@ impl ShardState {
             Request::ListQueueStarts => {
                 Ok(ShardResponse::QueueStarts(queue::list_starts(groups, context)))
             }
-            Request::FindReadTopics(except, topics) => Ok(ShardResponse::Topics(
-                queue::find_read_topics(groups, context, &except, &topics),
+            Request::FindReadOffsets(except, partitions) => Ok(ShardResponse::ReadOffsets(
+                queue::find_read_offsets(groups, context, &except, &partitions),
             )),
             Request::OfUser(user, request) => return self.begin_for(user, *request, context),
             Request::OverConnection(connection, request) => {
@@ -276,7 +276,7 @@ impl ShardState {
             Request::Topics(_)
             | Request::ExportQueue(_)
             | Request::ListQueueStarts
-            | Request::FindReadTopics(..)
+            | Request::FindReadOffsets(..)
             | Request::ClassicHeartbeat(_)
             | Request::Leave(_)
             | Request::FetchOffsets(_)

@@ -257,6 +257,18 @@ async fn first_join_begins_at_the_end_beside_another_group() {
 }
 
 #[tokio::test]
+async fn first_join_continues_where_a_group_has_stopped() {
+    let fixture = start().await;
+    let client = fixture.client();
+    within(client.admin().delete_group("q")).await.unwrap();
+    let offsets = [CommitOffset::new("t", 0, Offset::new(2))];
+    within(client.admin().commit_group_offsets("old", offsets)).await.unwrap();
+    let mut member = Member::new(&fixture, "new", "1").await;
+    assert_eq!(member.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
+    assert_eq!(member.acquire(1, &[]).await, [(2, 2, 1)]);
+}
+
+#[tokio::test]
 async fn added_topic_begins_at_the_end_beside_another_group() {
     let fixture = start().await;
     let mut member = Member::new(&fixture, "new", "1").await;

@@ -37,9 +37,10 @@ message! {
     /// name, the milliseconds until the queue counts as abandoned (`u64`), and a list of
     /// participants, each with its start offset (`i64`). It needs metadata version 9.
     ///
-    /// Kind 10, *find read topics*, has a list of shards (`i32`), the name of a group, and a list
-    /// of topic ids. The reply has kind 6, and lists those of the topics that another group reads.
-    /// It needs metadata version 9.
+    /// Kind 10, *find read offsets*, has a list of shards (`i32`), the name of a group, and a list
+    /// of participants. For each shard, the reply lists those that another group reads, each with
+    /// the offset (`i64`) at which the furthest group has stopped, or the largest `i64` if a group
+    /// may have gone further. It needs metadata version 9.
     pub struct ShardCallRequest {
         /// The call.
         pub body: Bytes,

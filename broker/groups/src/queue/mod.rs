@@ -17,7 +17,7 @@ mod topic_names;
 
 pub(crate) use chain::SaveChain;
 pub(crate) use lending::Loan;
-pub(crate) use readers::{find_read_topics, list_starts};
+pub(crate) use readers::{find_read_offsets, list_starts};
 pub(crate) use rules::{
     answer_leader, begin_topic, check_start, export, has_topic, make_queue, start,
 };

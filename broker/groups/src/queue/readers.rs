@@ -1,9 +1,9 @@
-//! Tells other brokers where the unfinished jobs of each queue begin, and whether a group reads a
-//! topic.
+//! Tells other brokers where the unfinished jobs of each queue begin, and how far groups have read
+//! a partition.
 //!
 //! Both answers lead to steps that cannot be undone, so a deposed coordinator gives neither.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use thalweg_protocol::{Offset, TimestampMs, TopicId, TopicPartition};
 
@@ -21,6 +21,9 @@ const ABANDONED_AFTER_MS: i64 = 7 * DAY_MS;
 /// No queue counts as abandoned this soon after the load of its shard. The cluster may have been
 /// off, so that no worker could come, and no alert could be seen.
 const LOAD_GRACE_MS: i64 = DAY_MS;
+
+/// The position of a group that may have processed every record.
+const BEYOND_THE_END: Offset = Offset::new(i64::MAX);
 
 /// The starts of all queues of the shard, by name.
 pub(crate) fn list_starts(groups: &mut Groups, context: &GroupContext<'_>) -> Vec<QueueStarts> {
@@ -60,24 +63,63 @@ fn abandoned_in_ms(queue: &Group, load_time: TimestampMs, context: &GroupContext
     end.since(now).max(0)
 }
 
-/// Those of the topics that a group other than `except` reads: a member is subscribed to the topic,
-/// or the group has offsets there, has not left the topic, and is not abandoned.
-pub(crate) fn find_read_topics(
+/// Those of the partitions that a group other than `except` reads, each with the offset from which
+/// a successor repeats no work of these groups. That offset may lie beyond the log end.
+pub(crate) fn find_read_offsets(
     groups: &mut Groups,
     context: &GroupContext<'_>,
     except: &str,
-    topics: &[TopicId],
-) -> Vec<TopicId> {
+    partitions: &[TopicPartition],
+) -> Vec<(TopicPartition, Offset)> {
     groups.needs_barrier |= !context.has_current_lease;
-    let is_in_use = |group: &Group| {
-        let unused_since = group.unused_since(context.wall);
-        unused_since.is_none_or(|since| context.wall.since(since) < ABANDONED_AFTER_MS)
-    };
-    let mut read = BTreeSet::new();
-    for (_, group) in groups.table.iter().filter(|(name, it)| &***name != except && is_in_use(it)) {
-        read.extend(group.subscribed_topics(context.topics).into_iter().flatten());
-        let with_offsets = group.offsets.keys().map(|partition| partition.topic);
-        read.extend(with_offsets.filter(|topic| !group.departures.contains_key(topic)));
+    let topics: BTreeSet<TopicId> = partitions.iter().map(|it| it.topic).collect();
+    let mut furthest = BTreeMap::<TopicPartition, Offset>::new();
+    for (_, group) in groups.table.iter().filter(|(name, _)| &***name != except) {
+        let read = read_topics(group, context);
+        if read.is_disjoint(&topics) {
+            continue;
+        }
+        let is_stopped = has_stopped(group, context);
+        for partition in partitions.iter().copied().filter(|it| read.contains(&it.topic)) {
+            let position = position_of(group, partition, context).filter(|_| is_stopped);
+            let offset = position.unwrap_or(BEYOND_THE_END);
+            let known = furthest.entry(partition).or_insert(offset);
+            *known = offset.max(*known);
+        }
     }
-    topics.iter().copied().filter(|topic| read.contains(topic)).collect()
+    furthest.into_iter().collect()
+}
+
+/// A group reads a topic if a member is subscribed to it, or if the group has offsets there, has
+/// not left the topic, and is not abandoned.
+fn read_topics(group: &Group, context: &GroupContext<'_>) -> BTreeSet<TopicId> {
+    let unused_since = group.unused_since(context.wall);
+    if unused_since.is_some_and(|since| context.wall.since(since) >= ABANDONED_AFTER_MS) {
+        return BTreeSet::new();
+    }
+    let mut read = group.subscribed_topics(context.topics).unwrap_or_default();
+    let with_offsets = group.offsets.keys().map(|partition| partition.topic);
+    read.extend(with_offsets.filter(|topic| !group.departures.contains_key(topic)));
+    read
+}
+
+/// Whether the offsets of the group mark the end of its work. A queue finishes jobs out of order,
+/// and a consumer that commits without being a member may still be running.
+fn has_stopped(group: &Group, context: &GroupContext<'_>) -> bool {
+    !group.is_queue()
+        && group.is_empty()
+        && group.unused_since(context.wall) == group.empty_since(context.wall)
+}
+
+/// The first record that is left to the group; `None` if that is unknown.
+fn position_of(
+    group: &Group,
+    partition: TopicPartition,
+    context: &GroupContext<'_>,
+) -> Option<Offset> {
+    if group.is_at_source(partition, context.topics) {
+        return None;
+    }
+    let committed = group.committed(partition).map(|it| it.offset);
+    committed.or_else(|| group.starts.get(&partition).map(|it| it.offset))
 }

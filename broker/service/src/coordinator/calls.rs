@@ -203,13 +203,13 @@ impl Calls {
                 let queues = self.gather(&shards, &Request::ListQueueStarts, take, within).await?;
                 Ok(ShardReply::QueueStarts(queues))
             }
-            ShardCall::FindReadTopics { shards, except, topics } => {
+            ShardCall::FindReadOffsets { shards, except, partitions } => {
                 let take = |answer| match answer {
-                    ShardResponse::Topics(topics) => Some(topics),
+                    ShardResponse::ReadOffsets(offsets) => Some(offsets),
                     _ => None,
                 };
-                let request = Request::FindReadTopics(except, topics);
-                self.gather(&shards, &request, take, within).await.map(ShardReply::Topics)
+                let request = Request::FindReadOffsets(except, partitions);
+                self.gather(&shards, &request, take, within).await.map(ShardReply::ReadOffsets)
             }
             ShardCall::ListSchemas { questions } => {
                 let Some(lister) = self.schemas.get() else {

@@ -6,8 +6,8 @@ use thalweg_groups::{QueueCall, QueueReply, QueueStarts, TransactionOutcome};
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::native::Wire;
 use thalweg_protocol::{
-    LeaderEpoch, PartitionIndex, ProducerEpoch, ProducerId, ProducerPair, TopicId, TopicPartition,
-    TransactionNumber, encode_enum, encode_struct,
+    LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, ProducerPair, TopicId,
+    TopicPartition, TransactionNumber, encode_enum, encode_struct,
 };
 use thalweg_queues::Letters;
 use thalweg_registry::validation::{Listings, Question};
@@ -42,9 +42,9 @@ pub enum ShardCall {
     ListSchemas { questions: Vec<Question> },
     /// Asks these shards for the starts of all their queues. Needs metadata version 9.
     ListQueueStarts { shards: Vec<PartitionIndex> },
-    /// Asks these shards which of the topics a group other than `except` reads. The reply is
-    /// [`ShardReply::Topics`]. Needs metadata version 9.
-    FindReadTopics { shards: Vec<PartitionIndex>, except: String, topics: Vec<TopicId> },
+    /// Asks these shards how far groups other than `except` have read the partitions. Needs
+    /// metadata version 9.
+    FindReadOffsets { shards: Vec<PartitionIndex>, except: String, partitions: Vec<TopicPartition> },
 }
 
 /// The reply to the call in the same position of [`ShardCall`].
@@ -61,6 +61,8 @@ pub enum ShardReply {
     Woken,
     Schemas(Listings),
     QueueStarts(Vec<QueueStarts>),
+    /// Has a partition once for each shard in which a group reads it.
+    ReadOffsets(Vec<(TopicPartition, Offset)>),
 }
 
 /// A participant that has committed a marker, with what it then knows about the producer.
@@ -82,7 +84,7 @@ encode_enum! {
         7 => Wake { group, partitions },
         8 => ListSchemas { questions },
         9 => ListQueueStarts { shards },
-        10 => FindReadTopics { shards, except, topics },
+        10 => FindReadOffsets { shards, except, partitions },
     }
 }
 
@@ -97,6 +99,7 @@ encode_enum! {
         7 => Woken,
         8 => Schemas(listings),
         9 => QueueStarts(queues),
+        10 => ReadOffsets(offsets),
     }
 }
 
@@ -143,7 +146,6 @@ mod tests {
     use std::fmt::Debug;
 
     use thalweg_groups::{Basis, QueueStep, StepOutcome};
-    use thalweg_protocol::Offset;
     use thalweg_protocol::batch::control::Marker;
     use thalweg_queues::Letter;
     use thalweg_registry::validation::{Revision, SubjectSchemas};
@@ -250,11 +252,14 @@ mod tests {
         let shards = || vec![PartitionIndex::new(4)];
         let call = ShardCall::ListQueueStarts { shards: shards() };
         check(&call, ShardCall::encode, ShardCall::decode, "09 00000001 00000004");
-        let topics = vec![partition().topic];
-        let call = ShardCall::FindReadTopics { shards: shards(), except: "g".to_owned(), topics };
-        let hex = format!("0a 00000001 00000004 0001 67 00000001 {}", "aa".repeat(16));
-        check(&call, ShardCall::encode, ShardCall::decode, &hex);
+        let partitions = vec![partition()];
+        let except = "g".to_owned();
+        let call = ShardCall::FindReadOffsets { shards: shards(), except, partitions };
+        let hex = "0a 00000001 00000004 0001 67 00000001 P";
+        check(&call, ShardCall::encode, ShardCall::decode, hex);
         let starts = vec![(partition(), Offset::new(8))];
+        let reply = ShardReply::ReadOffsets(starts.clone());
+        check(&reply, ShardReply::encode, ShardReply::decode, "0a 00000001 P 0000000000000008");
         let queue = QueueStarts { group: "g".to_owned(), abandoned_in_ms: 7, starts };
         let hex = "09 00000001 0001 67 0000000000000007 00000001 P 0000000000000008";
         check(&ShardReply::QueueStarts(vec![queue]), ShardReply::encode, ShardReply::decode, hex);

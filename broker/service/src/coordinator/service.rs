@@ -3,7 +3,7 @@
 //! The coordinator manages groups, transactions and the saved state of queues. Each name hashes to
 //! a shard, whose leader handles its requests.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
@@ -20,7 +20,8 @@ use thalweg_metrics::{CoordinatorMetrics, GroupSeries, TransactionMetrics};
 use thalweg_partition::{PartitionTable, QueueHolds};
 use thalweg_problems::Readiness;
 use thalweg_protocol::{
-    BrokerId, PartitionIndex, ProducerId, ProducerPair, TopicId, TopicPartition, TransactionNumber,
+    BrokerId, Offset, PartitionIndex, ProducerId, ProducerPair, TopicId, TopicPartition,
+    TransactionNumber,
 };
 use thalweg_runtime::{Clock, Tasks};
 use thalweg_tiering::Cache;
@@ -350,27 +351,31 @@ impl Coordinator {
         }
     }
 
-    /// Those of the topics that a group other than `except` reads. Fails unless every shard
-    /// answers. Needs metadata version 9.
-    pub(crate) async fn read_topics(
+    /// Those of the partitions that a group other than `except` reads, each with the offset from
+    /// which a successor repeats no work. That offset may lie beyond the log end. Fails unless
+    /// every shard answers. Needs metadata version 9.
+    pub(crate) async fn read_offsets(
         &self,
         except: &str,
-        topics: &[TopicId],
+        partitions: &[TopicPartition],
         timeout: Duration,
-    ) -> Result<BTreeSet<TopicId>, CoordinatorError> {
-        let call = |shards| ShardCall::FindReadTopics {
+    ) -> Result<BTreeMap<TopicPartition, Offset>, CoordinatorError> {
+        let call = |shards| ShardCall::FindReadOffsets {
             shards,
             except: except.to_owned(),
-            topics: topics.to_vec(),
+            partitions: partitions.to_vec(),
         };
-        let mut read = BTreeSet::new();
+        let mut furthest = BTreeMap::<TopicPartition, Offset>::new();
         for reply in self.calls.call_all_shards(call, timeout).await? {
-            let ShardReply::Topics(topics) = reply else {
+            let ShardReply::ReadOffsets(offsets) = reply else {
                 return Err(CoordinatorError::OtherAnswer);
             };
-            read.extend(topics);
+            for (partition, offset) in offsets {
+                let known = furthest.entry(partition).or_insert(offset);
+                *known = offset.max(*known);
+            }
         }
-        Ok(read)
+        Ok(furthest)
     }
 
     /// Answers the call of another broker, which waits for `timeout`.

@@ -131,7 +131,7 @@ pub fn create<'a>(
         if is_queue {
             warnings.push(format!(
                 "note: a share consumer had created queue {name}, which continues at its offsets. If \
-                 another group was reading a topic, they began at its end; `thalweg group reset` changes them"
+                 another group was reading a topic, they left out its earlier records; `thalweg group reset` changes them"
             ));
         } else if existing.is_some() {
             warnings

@@ -9,7 +9,7 @@ use thalweg_groups::{
 use thalweg_progress::QueueProgress;
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TopicId, TopicPartition};
 
-use super::rules::{Tester, join};
+use super::rules::{Tester, commit_by, heartbeat, join};
 use super::sim::with_context;
 use super::world::topic_partition;
 
@@ -214,22 +214,57 @@ fn workers_get_a_day_after_a_long_stop() {
     assert_eq!(listed_queue(&mut tester).abandoned_in_ms, DAY_MS);
 }
 
+/// Stands for the end of any log.
+const END: i64 = i64::MAX;
+
+/// How far the groups other than `group` have read each of the partitions.
+fn read_besides(
+    tester: &mut Tester,
+    group: &str,
+    partitions: &[TopicPartition],
+) -> Vec<Option<i64>> {
+    let answer = tester.ask(Request::FindReadOffsets(group.to_owned(), partitions.to_vec()));
+    let Ok(ShardResponse::ReadOffsets(offsets)) = answer else { panic!("{answer:?}") };
+    let read = |wanted: &TopicPartition| {
+        offsets.iter().find(|(partition, _)| partition == wanted).map(|(_, offset)| offset.get())
+    };
+    partitions.iter().map(read).collect()
+}
+
 #[test]
 fn only_another_group_in_use_reads_a_topic() {
     let mut tester = Tester::new();
-    let [committed, subscribed, unread] = ["a", "b", "c"].map(|name| tester.topic(name, 1));
-    let read_besides = |tester: &mut Tester, group: &str| {
-        let topics = vec![committed, subscribed, unread];
-        match tester.ask(Request::FindReadTopics(group.to_owned(), topics)) {
-            Ok(ShardResponse::Topics(topics)) => topics,
-            other => panic!("{other:?}"),
-        }
-    };
-    tester.commit("", MemberEpoch::NONE.get(), topic_partition(committed, 0), 3).unwrap();
-    assert_eq!(read_besides(&mut tester, "new"), [committed]);
-    assert_eq!(read_besides(&mut tester, "g"), []);
+    let partitions = ["a", "b", "c"].map(|name| topic_partition(tester.topic(name, 1), 0));
+    tester.commit("", MemberEpoch::NONE.get(), partitions[0], 3).unwrap();
+    assert_eq!(read_besides(&mut tester, "new", &partitions), [Some(3), None, None]);
+    assert_eq!(read_besides(&mut tester, "g", &partitions), [None, None, None]);
     tester.wait(7 * DAY_MS);
-    assert_eq!(read_besides(&mut tester, "new"), []);
+    assert_eq!(read_besides(&mut tester, "new", &partitions), [None, None, None]);
     tester.beat(Heartbeat { group: "other".to_owned(), ..join("m", &["b"]) }).unwrap();
-    assert_eq!(read_besides(&mut tester, "new"), [subscribed]);
+    assert_eq!(read_besides(&mut tester, "new", &partitions), [None, Some(END), None]);
+}
+
+#[test]
+fn only_a_stopped_group_leaves_a_backlog_to_its_successor() {
+    let mut tester = Tester::new();
+    let topic = tester.topic("t", 2);
+    let partitions = [topic_partition(topic, 0), topic_partition(topic, 1)];
+    let read = |tester: &mut Tester| read_besides(tester, "new", &partitions);
+    let epoch = tester.beat(join("m", &["t"])).unwrap().epoch;
+    tester.commit("m", epoch.get(), partitions[0], 3).unwrap();
+    assert_eq!(read(&mut tester), [Some(END), Some(END)], "the group runs");
+    tester.wait(10);
+    tester.beat(heartbeat("m", -1)).unwrap();
+    assert_eq!(read(&mut tester), [Some(3), Some(END)], "one position is unknown");
+    for (group, offset) in [("ahead", 7), ("behind", 1)] {
+        tester.ask(commit_by(group, "", MemberEpoch::NONE, partitions[0], offset)).unwrap();
+    }
+    assert_eq!(read(&mut tester)[0], Some(7), "the furthest group counts");
+    tester.wait(10);
+    tester.ask(commit_by("behind", "", MemberEpoch::NONE, partitions[0], 2)).unwrap();
+    assert_eq!(read(&mut tester)[0], Some(END), "a consumer commits without being a member");
+
+    let mut tester = Tester::new();
+    let partition = topic_partition(create_queue(&mut tester), 0);
+    assert_eq!(read_besides(&mut tester, "new", &[partition]), [Some(END)], "a queue");
 }

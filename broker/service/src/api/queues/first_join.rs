@@ -1,14 +1,15 @@
 //! Prepares the queue that the join of a share consumer creates, and the topics that it adds later.
 //!
 //! Such a queue begins at the first records, so that it skips no job. But if another group reads a
-//! topic, the queue may be its successor, and would repeat its work. There it begins at the end.
+//! topic, the queue may be its successor, and would repeat its work. There it begins where the
+//! furthest of those groups has stopped, or at the end if one of them may have gone further.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_config::{EARLIEST_UNLESS_READ, GroupSettings, QUEUE_OFFSET_RESET};
 use thalweg_groups::{Commit, CommitItem, QueueStart};
-use thalweg_protocol::{LeaderEpoch, MemberEpoch, TopicId};
+use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TopicId, TopicPartition};
 
 use super::defaults::{
     NameUse, QueueCreator, has_safe_defaults, name_use, not_ready, prepare_queue,
@@ -34,7 +35,7 @@ pub(in crate::api) async fn prepare_join(
         NameUse::Queue => services.groups.topics_of(group, context.timeout).await?,
         NameUse::IdleGroup | NameUse::ActiveGroup => return Ok(()),
     };
-    let items = ends_of_read_topics(services, context, group, names, &known).await?;
+    let items = starts_in_read_topics(services, context, group, names, &known).await?;
     if items.is_empty() {
         return Ok(());
     }
@@ -47,8 +48,8 @@ pub(in crate::api) async fn prepare_join(
     tracing::info!(
         queue = group,
         ?topics,
-        "the queue begins at the end of topics that another group reads; `thalweg group reset` \
-         gives it their earlier records"
+        "another group reads topics of the queue, so the queue begins at their end, or where that \
+         group has stopped; `thalweg group reset` gives it their earlier records"
     );
     let commit = Commit {
         group: group.to_owned(),
@@ -62,9 +63,9 @@ pub(in crate::api) async fn prepare_join(
     results.into_iter().try_for_each(|(_, result)| result)
 }
 
-/// The ends of those of the topics that another group reads, and that the queue has not `known`
+/// The starts in those of the topics that another group reads, and that the queue has not `known`
 /// before. Empty if somebody has chosen where the queue begins.
-async fn ends_of_read_topics(
+async fn starts_in_read_topics(
     services: &Services,
     context: &Context,
     group: &str,
@@ -84,19 +85,19 @@ async fn ends_of_read_topics(
     if topics.is_empty() {
         return Ok(Vec::new());
     }
-    let read = services.groups.read_topics(group, &topics, context.timeout).await;
+    let existing = topics.into_iter().filter_map(|topic| image.topic(topic));
+    let partitions: Vec<_> = existing.flat_map(|topic| topic.partition_ids()).collect();
+    let read = services.groups.read_offsets(group, &partitions, context.timeout).await;
     let read = read.map_err(|error| not_ready(group, &error.to_string()))?;
-    let read = read.into_iter().filter_map(|topic| image.topic(topic));
-    let partitions: Vec<_> = read.flat_map(|topic| topic.partition_ids()).collect();
     let isolation = GroupSettings::of(stored).isolation();
     let leaders = services.groups.leader_offsets();
-    let asked = partitions.iter().copied().collect();
+    let asked = read.keys().copied().collect();
     let ends = leaders.in_epochs_of(&image, asked, isolation, context.timeout / 2).await;
-    let item = |partition| {
+    let item = |(partition, position): (TopicPartition, Offset)| {
         let no_end = || not_ready(group, "a leader of its topics does not answer");
-        let offset = *ends.get(&partition).ok_or_else(no_end)?;
+        let offset = position.min(*ends.get(&partition).ok_or_else(no_end)?);
         let leader_epoch = LeaderEpoch::UNCHECKED;
         Ok(CommitItem { partition, offset, leader_epoch, metadata: String::new() })
     };
-    partitions.into_iter().map(item).collect()
+    read.into_iter().map(item).collect()
 }
