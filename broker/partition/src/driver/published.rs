@@ -168,7 +168,7 @@ pub(crate) struct PublishedHead {
     log_start: AtomicI64,
     /// The end of the records that local retention wants to delete; 0 once their check has begun.
     expired_end: AtomicI64,
-    /// The end of the expired records whose objects were found in the store.
+    /// The end of the expired records whose objects were verified in the store.
     confirmed_end: AtomicI64,
 }
 

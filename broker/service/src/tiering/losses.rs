@@ -34,7 +34,7 @@ pub(crate) struct LossSearch {
     /// Whether the last attempt has reached the last object.
     is_complete: bool,
     /// Whether the objects of earlier leaders were compared with the names in the store.
-    pub(super) is_compared: bool,
+    is_compared: bool,
 }
 
 pub(crate) type LossSearches = BTreeMap<TopicPartition, LossSearch>;

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use thalweg_client::{ConsumeError, Record, RecordFilter, StartAt};
 use thalweg_harness::until_async;
+use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_test::internal::one_broker::{publish, read, values, within};
@@ -57,6 +58,23 @@ async fn damaged_short_and_missing_objects_can_be_skipped() {
         hits.extend(page.unwrap().hits.iter().map(|hit| hit.offset.get()));
     }
     assert_eq!((hits, search.is_complete()), (vec![6, 4, 2, 0], false));
+}
+
+#[tokio::test]
+async fn local_retention_waits_for_intact_objects() {
+    let site = RemoteFixture::with_folder(1).await;
+    let sent = ["first", "second", "third"].map(str::to_owned);
+    for (value, end) in sent.chunks(1).zip(1..) {
+        publish(&site.producer().await, OLD, 0, value).await;
+        site.saved(end).await;
+    }
+    // These objects keep their sizes and trailers, and no read finds their damage.
+    let objects = site.objects();
+    assert!(flip(&objects[0], b"first") && flip(&objects[2], b"third"));
+    site.evict(3).await;
+    let verified = site.client.admin().verify_remote(OLD, 0, Offset::ZERO, true).await.unwrap();
+    assert!(verified.damaged.is_empty(), "{verified:?}");
+    assert_eq!(values(&read(&site.client, OLD, 3).await), sent);
 }
 
 #[tokio::test]

@@ -272,8 +272,8 @@ impl Partition {
         Ok(!self.open(&mut guard)?.is_nearly_due(start, self.directory.flusher().stamp()))
     }
 
-    /// Lowers `end` to the expired records whose objects were found in the store, and asks for a
-    /// check of the others. An object may have been lost or truncated since its upload.
+    /// Lowers `end` to the expired records whose objects are intact in the store, and asks for a
+    /// check of the others. An object may have been lost or damaged since its upload.
     fn limit_to_confirmed(&self, log: &Log, now: Option<TimestampMs>, end: Offset) -> Offset {
         let is_required = self.directory.awaits_object_checks.load(Ordering::Acquire);
         let Some(head) = self.head().filter(|_| is_required) else { return end };

@@ -1,25 +1,32 @@
-//! Confirms that the store still has the objects of the records that local retention wants to
-//! delete.
+//! Confirms that the store has the records that local retention wants to delete.
 //!
-//! The trailer is the end of an object, so reading it shows a missing or truncated object.
-//! `damage.rs` then has the object stored again. Nothing is confirmed while the disk has records
-//! that are known to be damaged in the store.
+//! Only an object's bytes show that it is intact, so the leader reads all of them before the disks
+//! give up their copy. `damage.rs` has a missing or damaged object stored again. Nothing is
+//! confirmed while the disk has records that are known to be damaged in the store.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
+use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use thalweg_partition::Partition;
-use thalweg_protocol::Offset;
-use thalweg_safeguards::MutexExt;
+use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
+use thalweg_storage::object::ObjectRef;
 use thalweg_tiering::{Chain, Depth, Objects, RemoteError};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::Instant;
 
 use super::led_updates::next_led;
 use super::options::TieringOptions;
 use crate::tiering::led::Led;
-use crate::tiering::losses::LossSearch;
 
 const PARTITIONS_AT_ONCE: usize = 8;
+
+/// For all partitions together, which leaves requests to readers. A busy partition may use all.
+const OBJECTS_AT_ONCE: usize = 8;
+
+/// A check gives way to other partitions after this time, or after a longer interval of retention.
+const TURN_MIN: Duration = Duration::from_mins(1);
 
 /// Runs until it is cancelled.
 pub(super) async fn confirm_expired(
@@ -27,33 +34,50 @@ pub(super) async fn confirm_expired(
     mut updates: watch::Receiver<Vec<Led>>,
 ) {
     let Some(objects) = &options.objects else { return };
+    let permits = Semaphore::new(OBJECTS_AT_ONCE);
+    // The end of the objects whose records were read in a leader epoch. A disk under pressure
+    // expires one object in many steps, which must not read it again each time.
+    let mut read_ends: BTreeMap<(TopicPartition, LeaderEpoch), Offset> = BTreeMap::new();
     loop {
         let all = next_led(&mut updates).await;
+        let mut ends: Vec<Offset> = all
+            .iter()
+            .map(|led| read_ends.get(&key(led)).copied().unwrap_or(Offset::ZERO))
+            .collect();
         let mut checks = Vec::new();
-        for led in &all {
+        for (led, read_end) in all.iter().zip(&mut ends) {
             if let Some(offsets) = led.partition.take_unconfirmed() {
-                checks.push(confirm(&options, objects, led, offsets));
+                checks.push(confirm(&options, objects, &permits, led, offsets, read_end));
             }
         }
         let mut checks = stream::iter(checks).buffer_unordered(PARTITIONS_AT_ONCE);
         while checks.next().await.is_some() {}
+        drop(checks);
+        read_ends = all.iter().map(key).zip(ends).collect();
     }
 }
 
-async fn confirm(options: &TieringOptions, objects: &Objects, led: &Led, offsets: Range<Offset>) {
+fn key(led: &Led) -> (TopicPartition, LeaderEpoch) {
+    (led.partition.topic_partition(), led.epoch)
+}
+
+async fn confirm(
+    options: &TieringOptions,
+    objects: &Objects,
+    permits: &Semaphore,
+    led: &Led,
+    offsets: Range<Offset>,
+    read_end: &mut Offset,
+) {
     let partition = &*led.partition;
     let topic_partition = partition.topic_partition();
     let Some(chain) = partition.head().and_then(|head| Chain::of(topic_partition, &head)) else {
         return;
     };
     let end = offsets.end.min(chain.last.name.end);
-    let uncached = objects.uncached_view();
-    let depth = required_depth(options, led);
-    let checked = confirm_each(&uncached, partition, &chain, offsets.start..end, depth).await;
-    let Err(error) = checked else {
-        confirm_unless_damaged(objects, partition, end);
-        return;
-    };
+    let turn = options.config.storage.retention_check_interval_ms.duration().max(TURN_MIN);
+    let check = ExpiryCheck { objects: objects.uncached_view(), permits, partition, chain, turn };
+    let Err(error) = check.run(offsets.start..end, read_end).await else { return };
     let Some(head) = options.metadata.image().tiering().head(topic_partition) else { return };
     // After a rise of the log start, the object may have been swept.
     if head.log_start != chain.log_start {
@@ -66,41 +90,69 @@ async fn confirm(options: &TieringOptions, objects: &Objects, led: &Led, offsets
     objects.known_damage().note(topic_partition, &error);
 }
 
-/// Trailers suffice once this leader knows the damage that earlier leaders have found.
-fn required_depth(options: &TieringOptions, led: &Led) -> Depth {
-    let search = LossSearch::of(led, &options.report.locked().loss_searches);
-    if search.is_compared { Depth::Trailer } else { Depth::Records }
+/// One check of the objects with a partition's expired records.
+struct ExpiryCheck<'a> {
+    objects: Objects,
+    permits: &'a Semaphore,
+    partition: &'a Partition,
+    chain: Chain,
+    turn: Duration,
 }
 
-fn confirm_unless_damaged(objects: &Objects, partition: &Partition, end: Offset) {
-    let local_start = partition.reader().local_start();
-    let is_damaged = objects.known_damage().has_any_from(partition.topic_partition(), local_start);
-    partition.confirm_objects(if is_damaged { Offset::ZERO } else { end });
-}
-
-/// Confirms object by object, so that a failed request does not restart a long check.
-async fn confirm_each(
-    objects: &Objects,
-    partition: &Partition,
-    chain: &Chain,
-    offsets: Range<Offset>,
-    depth: Depth,
-) -> Result<(), RemoteError> {
-    let mut from = offsets.start.max(chain.log_start);
-    while from < offsets.end {
-        let oldest = objects.oldest(&Chain { log_start: from, ..*chain }).await?;
-        for object in oldest.objects {
-            if object.name.first >= offsets.end {
-                return Ok(());
+impl ExpiryCheck<'_> {
+    /// Confirms object by object, so that the next round of retention continues a check that has
+    /// failed or has used up its turn.
+    async fn run(&self, offsets: Range<Offset>, read_end: &mut Offset) -> Result<(), RemoteError> {
+        let started = Instant::now();
+        let mut from = offsets.start.max(self.chain.log_start);
+        while from < offsets.end {
+            let oldest = self.objects.oldest(&Chain { log_start: from, ..self.chain }).await?;
+            let mut reads = Vec::new();
+            for object in oldest.objects {
+                if object.name.first >= offsets.end {
+                    break;
+                }
+                let is_read = object.name.end <= *read_end;
+                let depth = if is_read { Depth::Trailer } else { Depth::Records };
+                reads.push(self.verify(from, object, depth));
             }
-            match objects.verify_repairable(chain.partition, from, &object, depth).await {
-                // A damaged key index costs no records.
-                Err(RemoteError::Damaged { offsets, .. }) if offsets.is_empty() => {}
-                verified => verified?,
+            if reads.is_empty() {
+                break;
             }
-            from = object.name.end;
-            confirm_unless_damaged(objects, partition, from.min(offsets.end));
+            let mut reads = stream::iter(reads).buffered(OBJECTS_AT_ONCE);
+            while let Some(verified) = reads.next().await {
+                from = verified?;
+                *read_end = from.max(*read_end);
+                self.confirm_unless_damaged(from.min(offsets.end));
+                if started.elapsed() >= self.turn {
+                    return Ok(());
+                }
+            }
         }
+        self.confirm_unless_damaged(offsets.end);
+        Ok(())
     }
-    Ok(())
+
+    /// Returns the end of the object.
+    async fn verify(
+        &self,
+        from: Offset,
+        object: ObjectRef,
+        depth: Depth,
+    ) -> Result<Offset, RemoteError> {
+        let _permit = self.permits.acquire().await;
+        match self.objects.verify_repairable(self.chain.partition, from, &object, depth).await {
+            // A damaged key index costs no records.
+            Err(RemoteError::Damaged { offsets, .. }) if offsets.is_empty() => {}
+            verified => verified?,
+        }
+        Ok(object.name.end)
+    }
+
+    fn confirm_unless_damaged(&self, end: Offset) {
+        let local_start = self.partition.reader().local_start();
+        let is_damaged =
+            self.objects.known_damage().has_any_from(self.chain.partition, local_start);
+        self.partition.confirm_objects(if is_damaged { Offset::ZERO } else { end });
+    }
 }
