@@ -70,8 +70,6 @@ pub struct Copied {
     pub skipped: u64,
     /// The gaps above the source's log start.
     pub gaps: u64,
-    /// The gaps before the last batch of a response, whose offset no later batch has confirmed.
-    pub unconfirmed_gaps: u64,
 }
 
 /// The state of a partition as its planner knows it.
@@ -393,7 +391,6 @@ impl Planner {
             piece.end = next.end;
             piece.records += next.records;
             piece.gaps += next.gaps;
-            piece.unconfirmed_gaps += next.unconfirmed_gaps;
             parts.push(next.batches);
         }
         let batches = if parts.len() == 1 { parts.remove(0) } else { Bytes::from(parts.concat()) };
@@ -474,7 +471,6 @@ impl Planner {
         self.copied.records += piece.records;
         self.copied.skipped += piece.skipped;
         self.copied.gaps += piece.gaps;
-        self.copied.unconfirmed_gaps += piece.unconfirmed_gaps;
         self.target_pause = Pause::default();
         self.update(now, mirror, piece.end);
         self.freshness.reach(now, piece.end);

@@ -4,7 +4,9 @@
 //! The batches behind it become [pieces](super::planner), which the planner appends. A *gap* is a
 //! range of offsets that the source has deleted or compacted away.
 //!
-//! Checks headers and checksums, and decodes only the records of the overlap.
+//! Checks headers and checksums, and decodes only the records of the overlap. No checksum covers a
+//! base offset, and a raised one looks like a gap. So the batch behind a gap needs a witness: the
+//! header of the next batch, or else a fetch at its own last offset, which must find it again.
 //!
 //! ```text
 //!     mirror   | 40 41 | 42 43 |
@@ -14,7 +16,7 @@
 
 use bytes::Bytes;
 use thalweg_protocol::Offset;
-use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader, MAGIC, cut_below};
+use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader, HEADER_BYTES, MAGIC, cut_below};
 
 use super::messages::{SourceAnswer, SourceRequest};
 use super::overlap::{Agreement, Overlap};
@@ -35,6 +37,10 @@ pub(super) struct Reading {
     /// The source's end in the last lookup. No batch spans it, whereas the high watermark of a new
     /// leader may be a log start inside a batch.
     looked_up_end: Offset,
+    /// The last batch that a probe has found at its last offset.
+    confirmed: Option<ProbedBatch>,
+    /// The last batch that a probe has not found there.
+    contradicted: Option<ProbedBatch>,
     next: Next,
 }
 
@@ -44,8 +50,23 @@ enum Next {
     /// The source's high watermark is below the mirror's end. Only a fetch at that end tells a
     /// truncated log from a new leader.
     ProbeEnd,
+    /// A response has ended with this batch, which lies behind a gap.
+    ProbeGap(ProbedBatch),
     /// The source has called this offset out of range, or seems to be empty beyond it.
     Bounds(Offset),
+}
+
+/// The checksum tells a batch with a raised offset from the batch that belongs there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct ProbedBatch {
+    last_offset: Offset,
+    crc: u32,
+}
+
+impl ProbedBatch {
+    fn of(header: &BatchHeader) -> Self {
+        Self { last_offset: header.last_offset(), crc: header.crc }
+    }
 }
 
 /// Whole batches that continue the mirror, with the gaps before them.
@@ -61,8 +82,6 @@ pub(super) struct MirrorBatches {
     pub(super) skipped: u64,
     /// The gaps above the source's log start.
     pub(super) gaps: u64,
-    /// The gaps before the last batch of a response, whose offset no later batch has confirmed.
-    pub(super) unconfirmed_gaps: u64,
 }
 
 /// The result of a fetch that has passed the overlap.
@@ -96,6 +115,8 @@ impl Reading {
             overlap: Some(overlap),
             source_start: Offset::ZERO,
             looked_up_end: Offset::ZERO,
+            confirmed: None,
+            contradicted: None,
             next: Next::Fetch,
         }
     }
@@ -124,6 +145,7 @@ impl Reading {
         match self.next {
             Next::Fetch => SourceRequest::Fetch { offset: self.position },
             Next::ProbeEnd => SourceRequest::Fetch { offset: self.end },
+            Next::ProbeGap(probed) => SourceRequest::Fetch { offset: probed.last_offset },
             Next::Bounds(_) => SourceRequest::Bounds,
         }
     }
@@ -136,10 +158,18 @@ impl Reading {
                 self.source_start = self.source_start.max(log_start);
                 return Ok(self.take_batches(batches, high_watermark)?);
             }
-            (Next::Fetch, SourceAnswer::Damaged) => {
+            (
+                Next::ProbeGap(probed),
+                SourceAnswer::Fetched { batches, log_start, high_watermark },
+            ) => {
+                self.source_start = self.source_start.max(log_start);
+                return Ok(self.take_probe(probed, batches, high_watermark)?);
+            }
+            (Next::Fetch | Next::ProbeGap(_), SourceAnswer::Damaged) => {
                 return Err(CopyStop::Damaged { offset: self.position }.into());
             }
-            (Next::ProbeEnd, SourceAnswer::Fetched { .. } | SourceAnswer::Damaged) => {}
+            (Next::ProbeEnd, SourceAnswer::Fetched { .. } | SourceAnswer::Damaged)
+            | (Next::ProbeGap(_), SourceAnswer::OutOfRange) => {}
             (Next::Fetch, SourceAnswer::OutOfRange) => self.next = Next::Bounds(self.position),
             (Next::ProbeEnd, SourceAnswer::OutOfRange) => self.next = Next::Bounds(self.end),
             (Next::Bounds(refused), SourceAnswer::Bounds { log_start, high_watermark }) => {
@@ -168,6 +198,30 @@ impl Reading {
             return Err(CopyStop::Shorter { source_end: end, mirror_end: self.end }.into());
         }
         Err(ReadingFault::HistoryMayDiffer)
+    }
+
+    /// Takes the response to a fetch at the last offset of the `probed` batch. A healthy log
+    /// responds with that batch and the later ones, so the probe replaces the next fetch.
+    fn take_probe(
+        &mut self,
+        probed: ProbedBatch,
+        batches: Bytes,
+        watermark: Offset,
+    ) -> Result<Option<Taken>, CopyStop> {
+        if batches.len() < HEADER_BYTES {
+            // Other partitions have filled the response.
+            self.next = Next::ProbeGap(probed);
+            return Ok(None);
+        }
+        if BatchHeader::decode(&batches).is_ok_and(|first| ProbedBatch::of(&first) == probed) {
+            self.confirmed = Some(probed);
+            return self.take_batches(batches, watermark);
+        }
+        // Compaction may have changed the batch, but then the next fetch does not find it either.
+        if self.contradicted.replace(probed) == Some(probed) {
+            return Err(CopyStop::Damaged { offset: self.position });
+        }
+        Ok(None)
     }
 
     fn take_batches(
@@ -215,8 +269,8 @@ impl Reading {
         Ok(batches)
     }
 
-    /// Takes the batches before the first partial or faulty batch. Fails if there are none before
-    /// a faulty batch.
+    /// Takes the batches before the first batch that is partial or faulty, or needs a probe. Fails
+    /// if there are none before a faulty batch.
     fn take_piece(
         &mut self,
         batches: &Bytes,
@@ -234,11 +288,16 @@ impl Reading {
                 Ok(None) | Err(_) => break,
             };
             let header = &batch.header;
-            first.get_or_insert(header.base_offset);
             if header.base_offset > piece.end.max(self.source_start) {
+                let probed = ProbedBatch::of(header);
+                let is_last = BatchHeader::decode(reader.rest()).is_err();
+                if is_last && self.confirmed != Some(probed) {
+                    self.next = Next::ProbeGap(probed);
+                    break;
+                }
                 piece.gaps += 1;
-                piece.unconfirmed_gaps += u64::from(BatchHeader::decode(reader.rest()).is_err());
             }
+            first.get_or_insert(header.base_offset);
             length += batch.bytes().len();
             piece.end = header.next_offset();
             piece.records += u64::from(header.record_count.unsigned_abs());

@@ -195,15 +195,48 @@ fn gaps_above_the_log_start_are_counted() {
     assert_eq!(planner.0.progress(NOW).copied.gaps, 1);
 }
 
+fn fetch_at(offset: i64) -> SourceRequest {
+    SourceRequest::Fetch { offset: Offset::new(offset) }
+}
+
 #[test]
-fn gap_before_the_last_batch_of_a_response_is_unconfirmed() {
+fn last_batch_behind_a_gap_waits_for_its_probe() {
     let mut planner = located();
-    answer(&mut planner, fetched(&[batch(0, "ab"), batch(3, "c"), batch(4, "d")], 9));
-    answer(&mut planner, fetched(&[batch(6, "e")], 9));
-    assert!(planner.poll_target(NOW).is_some());
-    planner.target_answered(NOW, mirror(0, 7));
-    let copied = planner.0.progress(NOW).copied;
-    assert_eq!((copied.gaps, copied.unconfirmed_gaps), (2, 1));
+    answer(&mut planner, fetched(&[batch(0, "ab"), batch(2, "c"), batch(6, "de")], 9));
+    assert_eq!(planner.poll_target(NOW), Some(append(2, &[batch(2, "c")], 3)));
+    planner.target_answered(NOW, mirror(0, 3));
+    // A response without room for the batch decides nothing.
+    assert_eq!(answer(&mut planner, fetched(&[], 9)), fetch_at(7));
+    assert_eq!(planner.poll_target(NOW), None);
+    assert_eq!(answer(&mut planner, fetched(&[batch(6, "de")], 9)), fetch_at(7));
+    assert_eq!(planner.poll_target(NOW), Some(append(3, &[batch(6, "de")], 8)));
+}
+
+#[test]
+fn raised_offset_at_the_end_of_a_segment_is_damage() {
+    // The batch belongs at offset 2, and the next segment has a batch for each later offset.
+    for raised in 3..9 {
+        let mut planner = located();
+        answer(&mut planner, fetched(&[batch(0, "ab")], 9));
+        for _ in 0..2 {
+            assert_eq!(answer(&mut planner, fetched(&[batch(raised, "c")], 9)), fetch_at(2));
+            assert_eq!(answer(&mut planner, fetched(&[batch(raised, "d")], 9)), fetch_at(raised));
+        }
+        let stop = CopyStop::Damaged { offset: Offset::new(2) };
+        assert_eq!(planner.0.progress(NOW).stop, Some(stop));
+        assert_eq!(planner.poll_target(NOW), None);
+    }
+}
+
+#[test]
+fn compaction_during_a_probe_is_no_damage() {
+    let mut planner = located();
+    answer(&mut planner, fetched(&[batch(0, "ab"), batch(4, "c")], 9));
+    let compacted = [batch(7, "d"), batch(8, "c")];
+    assert_eq!(answer(&mut planner, fetched(&compacted, 9)), fetch_at(4));
+    assert_eq!(planner.0.progress(NOW).stop, None);
+    assert_eq!(answer(&mut planner, fetched(&compacted, 9)), fetch_at(2));
+    assert_eq!(planner.poll_target(NOW), Some(append(2, &compacted, 9)));
 }
 
 #[test]

@@ -228,13 +228,6 @@ impl Worker {
                  earlier, the source's log is damaged, and the mirror may lack records",
                 head.name
             ));
-        } else if after.unconfirmed_gaps > before.unconfirmed_gaps {
-            self.context.notes.warn(&format!(
-                "topic {}: the source's offsets have a gap that no later batch confirms; \
-                 compaction is the usual cause, but if the source's log is damaged, the mirror \
-                 may lack records",
-                head.name
-            ));
         }
         self.check_and_poll(slot, head, partition, now);
     }
