@@ -8,7 +8,8 @@ message! {
     /// Requests compaction runs, or only their state; each partition succeeds or fails on its own.
     ///
     /// The response does not wait for the run: ask again without `run` until `waits` is false. A
-    /// partition whose topic is not compacted fails with `InvalidConfig`.
+    /// partition whose topic is not compacted fails with `InvalidConfig`, except for the
+    /// status of a log that was compacted earlier.
     pub struct CompactTopicsRequest {
         /// The topics.
         pub topics: Vec<CompactTopic>,

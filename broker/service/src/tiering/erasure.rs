@@ -6,7 +6,7 @@
 //! | drop the caches | only then does the leader's replica confirm |
 //! | wait for all replicas | each confirms after its uploads from before the order have ended |
 //! | check that those objects are unchanged | a deposed leader may have mended one from its disk |
-//! | list the partition's folder | it has objects that are expired, or were never committed |
+//! | list the partition's folder | objects may be expired, uncommitted, or of an earlier tiering |
 //!
 //! An order begins a leader epoch, and the uploads of that epoch leave its records out. So no
 //! object with a named record joins the chain later. Only the sweep deletes the objects outside the
@@ -177,6 +177,7 @@ impl StoreErasure {
             Some(chain) => context.objects.uncached_view().all_with_holes(&chain).await?,
             None => Vec::new(),
         };
+        let first_epoch = named.iter().map(|object| object.name.epoch).min().unwrap_or(self.epoch);
         named.retain(|object| thinning.may_touch_object(&object.name));
         if self.is_settled {
             self.forget_changed(context.objects).await?;
@@ -196,7 +197,7 @@ impl StoreErasure {
         if planted(Defect::ConfirmStoreUnlisted) {
             return Ok(confirmation);
         }
-        self.check_folder(context.objects, &image, &thinning, &named).await?;
+        self.check_folder(context.objects, &image, &thinning, &named, first_epoch).await?;
         Ok(confirmation)
     }
 
@@ -275,13 +276,19 @@ impl StoreErasure {
         Ok(())
     }
 
-    /// Fails while a file outside the chain may have a named record.
+    /// Fails while a file outside the chain may have a named record, or is from before the
+    /// `first_epoch` of the chain.
+    ///
+    /// The end of tiering begins a leader epoch, so the latter covers the objects of an earlier
+    /// tiering. No order names their records if compaction or an erasure has since removed those
+    /// from the disks.
     async fn check_folder(
         &self,
         objects: &Objects,
         image: &Image,
         thinning: &Thinning,
         named: &[ObjectRef],
+        first_epoch: LeaderEpoch,
     ) -> Result<(), StoreWait> {
         let store = &**objects.store();
         let folder = partition_folder(self.partition);
@@ -292,7 +299,7 @@ impl StoreErasure {
             .filter(|file| !checked.contains(*file))
             .filter_map(|file| Some((file, ObjectName::parse(file.split('#').next()?)?)))
             .filter(|(_, name)| name.epoch != self.epoch && !is_loss_mark(name))
-            .filter(|(_, name)| thinning.may_touch_object(name))
+            .filter(|(_, name)| name.epoch < first_epoch || thinning.may_touch_object(name))
             .collect();
         let Some((first, _)) = leftovers.first() else { return Ok(()) };
         let count = leftovers.len();

@@ -183,7 +183,7 @@ impl ErasurePlan {
         Ok(())
     }
 
-    /// A partition without wanted records still needs an order if it has deleted records, whose
+    /// A partition without wanted records still needs an order if it has removed records, whose
     /// bytes no search sees.
     async fn by_ranges(
         &mut self,
@@ -194,17 +194,21 @@ impl ErasurePlan {
         let mut reads = Vec::new();
         for described in &topic.partitions {
             reads.push(async move {
-                let Some(wanted) = wanted.get(&described.partition) else {
-                    return LocatedRecords::default();
-                };
-                LocatedRecords::read(admin, topic, described.partition, wanted).await
+                let mut located = LocatedRecords::default();
+                if let Some(wanted) = wanted.get(&described.partition) {
+                    located = LocatedRecords::read(admin, topic, described.partition, wanted).await;
+                }
+                let needs_order = !located.ranges.is_empty()
+                    || may_have_removed_records(admin, &topic.name, described).await;
+                (located, needs_order)
             });
         }
         let reads = futures_util::stream::iter(reads).buffered(PARTITIONS_AT_ONCE).boxed();
         let mut planned = Vec::new();
-        for (described, located) in topic.partitions.iter().zip(reads.collect::<Vec<_>>().await) {
+        let reads: Vec<_> = reads.collect().await;
+        for (described, (located, needs_order)) in topic.partitions.iter().zip(reads) {
             self.verdict.extend(verdict::of_located(&topic.name, described.partition, &located));
-            if !located.ranges.is_empty() || described.log_start != Offset::ZERO {
+            if needs_order {
                 planned.push(PlannedPartition::with_ranges(described, located));
             }
         }
@@ -314,6 +318,20 @@ fn settings_of(topic: &DescribedTopic) -> BTreeMap<String, String> {
 /// refuse only ranges there.
 pub(super) fn breaks_protection(topic: &DescribedTopic, partitions: &[PlannedPartition]) -> bool {
     partitions.iter().any(|it| it.hits_end != Offset::ZERO) && is_protected(&settings_of(topic))
+}
+
+/// Whether a deletion or an earlier compaction may have left bytes in a journal or in the store.
+async fn may_have_removed_records(
+    admin: &Admin,
+    topic: &str,
+    described: &DescribedPartition,
+) -> bool {
+    if described.log_start != Offset::ZERO {
+        return true;
+    }
+    // Only a log that was never compacted has no such status.
+    let status = admin.compaction_status(topic, described.partition).await;
+    !status.is_err_and(|error| error.code() == Some(ErrorCode::InvalidConfig))
 }
 
 fn offsets_of(partition: &DescribedPartition) -> u64 {

@@ -9,7 +9,7 @@ use thalweg_harness::{Broker, until_blocking};
 use thalweg_verdicts::table::erase;
 use tokio::runtime::Runtime;
 
-use super::ErasureSite;
+use super::{ErasureSite, SECRET};
 use crate::cli::backup::tiered::QUICK;
 
 const TIERING_OFF: &str =
@@ -94,5 +94,34 @@ fn complete_waits_for_objects_of_an_earlier_tiering() {
     assert!(!site.traces("store").is_empty(), "the store was swept too early");
 
     assert_eq!(site.erase("orders --key anna")["records"], 0);
+    assert_eq!((site.missing("orders"), site.traces(".")), (vec![3, 4], Vec::new()));
+}
+
+/// Replaces anna's records by a compaction, and switches compaction off again.
+fn compact_once(site: &ErasureSite) {
+    site.run("topic alter orders --yes --config cleanup.policy=compact").good();
+    site.run_with("produce orders --key-separator =", "anna=moved\n").good();
+    site.run("topic compact orders").good();
+    site.run("topic alter orders --yes --config cleanup.policy=delete").good();
+}
+
+#[test]
+fn complete_waits_for_compacted_values_in_the_journal() {
+    let site = ErasureSite::start();
+    site.create("orders", "");
+    compact_once(&site);
+    assert_eq!(site.erase(&format!("orders --contains {SECRET}"))["records"], 0);
+    assert_eq!((site.missing("orders"), site.traces(".")), (vec![3, 4], Vec::new()));
+}
+
+#[test]
+fn complete_waits_for_compacted_values_in_the_store() {
+    let site = with_tiered_orders();
+    site.run(&format!("topic alter orders --yes {TIERING_OFF}")).good();
+    compact_once(&site);
+    site.run("topic alter orders --yes --config remote.storage.enable=true").good();
+    assert!(!site.traces("store").is_empty(), "the store was swept too early");
+
+    assert_eq!(site.erase(&format!("orders --contains {SECRET}"))["records"], 0);
     assert_eq!((site.missing("orders"), site.traces(".")), (vec![3, 4], Vec::new()));
 }

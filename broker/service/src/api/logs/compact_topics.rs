@@ -53,11 +53,14 @@ impl Call for Request {
         answer_all(services, self.items.len(), move |services| {
             let log = |topic_partition: TopicPartition| {
                 let partition = services.table.get(topic_partition)?;
-                let Some(plan) = partition.plan_compaction(&*services.clock) else {
+                let plan = partition.plan_compaction(&*services.clock);
+                let cleaned_end = partition.reader().cleaned_end();
+                // An erasure needs to know of an earlier compaction, too.
+                if plan.is_none() && (self.run || cleaned_end == Offset::ZERO) {
                     let message =
                         format!("{partition} is not compacted: its cleanup.policy is delete");
                     return Err(Failure::new(ErrorCode::InvalidConfig, message));
-                };
+                }
                 if self.run || services.compactor.standing(topic_partition).is_asked {
                     check_settings_are_current(services)?;
                 }
@@ -72,9 +75,9 @@ impl Call for Request {
                 }
                 Ok(CompactionOfLog {
                     standing: services.compactor.standing(topic_partition),
-                    cleaned_end: partition.reader().cleaned_end(),
-                    clean_bytes: plan.clean_bytes,
-                    dirty_bytes: plan.dirty_bytes,
+                    cleaned_end,
+                    clean_bytes: plan.map_or(0, |plan| plan.clean_bytes),
+                    dirty_bytes: plan.map_or(0, |plan| plan.dirty_bytes),
                 })
             };
             Ok(Response {

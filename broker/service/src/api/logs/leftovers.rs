@@ -190,8 +190,8 @@ async fn first_with_objects(
     Ok(None)
 }
 
-/// The partitions of a tiered topic in which an order may have ended while tiering was off. No
-/// search finds its records again, so no later order names them to the store.
+/// The partitions of a tiered topic whose last order has ended while tiering was off. No search
+/// finds its records again, so a repeated erasure may give no order that would check the store.
 pub(in crate::api) fn maybe_erased_without_store(
     image: &Image,
     topic: TopicId,
@@ -199,7 +199,7 @@ pub(in crate::api) fn maybe_erased_without_store(
     let Some(topic) = image.topic(topic).filter(|it| it.is_tiered()) else { return Vec::new() };
     let was_erased = |topic_partition: &TopicPartition| {
         let ended = image.erasures().ended(*topic_partition);
-        ended.last_with_records > 0 || (ended.last > 0 && !ended.with_store)
+        ended.last > 0 && !ended.with_store
     };
     topic.partition_ids().filter(was_erased).collect()
 }
