@@ -70,7 +70,9 @@ async fn valid_batches_are_stored_beside_invalid_ones() {
     let refused = &response.responses[0].partition_responses[0];
     assert_eq!(refused.error_code, ErrorCode::INVALID_RECORD);
     assert_eq!(refused.record_errors[0].batch_index, 0);
-    assert!(refused.error_message.as_ref().unwrap().contains("no key"), "{refused:?}");
+    for expected in ["no key", "inherited", "cleanup.policy to delete"] {
+        assert!(refused.error_message.as_ref().unwrap().contains(expected), "{refused:?}");
+    }
     let stored = &response.responses[1].partition_responses[0];
     assert_eq!((stored.error_code, stored.base_offset), (ErrorCode::NONE, Offset::ZERO));
 }

@@ -162,7 +162,9 @@ pub enum BatchError {
     LinkedBlocks,
     /// Records for a compacted topic have no key.
     #[error(
-        "record {}: no key, and the topic is compacted",
+        "record {}: no key, and the topic is compacted, which it may have inherited from a deleted \
+         topic of its name; send a key, or set the topic's cleanup.policy to delete, which lets old \
+         records expire",
         indexes.first().copied().unwrap_or(0)
     )]
     KeyMissing {

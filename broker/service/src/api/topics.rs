@@ -138,13 +138,14 @@ async fn create(
     // Without space, still validate: an invalid topic gets its own error, the others `no_space`.
     let validate_only = request.validate_only || no_space.is_some();
     let is_automatic = request.is_automatic;
+    let before = services.metadata.image();
     let intents = request.topics.iter().map(|topic| audit::creation(topic, is_automatic));
     let mut audited = AuditedChanges::begin(&context, validate_only, intents);
     let results = audited
         .check(create_once_formed(&services, request.topics, validate_only, deadline).await)?;
     let defaults = services.defaults();
     audited.conclude(results.iter().map(|result| {
-        AuditedEffect::of(result, |topic| audit::created(topic, is_automatic, &defaults))
+        AuditedEffect::of(result, |topic| audit::created(&before, topic, is_automatic, &defaults))
     }));
     if !validate_only {
         let partitions = results.iter().flatten().map(|topic| topic.partitions.unsigned_abs());

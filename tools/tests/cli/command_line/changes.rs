@@ -171,9 +171,7 @@ fn quiet_broker_logs_what_an_undo_needs() {
     assert!(changes.iter().any(|detail| detail.contains("orders")), "{changes:?}");
 }
 
-#[test]
-fn automatic_creation_is_logged_with_its_client() {
-    let (_folder, broker) = broker();
+fn create_orders_automatically(broker: &Broker) {
     let topic = MetadataTopic { name: Some("orders".to_owned()), ..Default::default() };
     let topics = Some(vec![topic]);
     let request = MetadataRequest { topics, allow_auto_topic_creation: true, ..Default::default() };
@@ -181,5 +179,29 @@ fn automatic_creation_is_logged_with_its_client() {
         Connection::connect(&broker.address).await.kafka(8, &request).await;
     });
     broker.log_until("create the topic automatically");
-    assert_eq!(changes(&broker, "topic:orders").len(), 1);
+}
+
+#[test]
+fn automatic_creation_is_logged_with_its_client() {
+    let (_folder, broker) = broker();
+    create_orders_automatically(&broker);
+    let changes = changes(&broker, "topic:orders");
+    assert!(matches!(&changes[..], [only] if !only.contains("inherits")), "{changes:?}");
+}
+
+#[test]
+fn only_a_creation_that_inherits_is_logged_so() {
+    let (_folder, broker) = broker();
+    for _ in 0..2 {
+        good(&broker, "topic create orders --config cleanup.policy=compact");
+        good(&broker, "topic delete orders --yes");
+    }
+    create_orders_automatically(&broker);
+    let mut changes = changes(&broker, "topic:orders");
+    changes.retain(|detail| detail.contains("inherits"));
+    assert!(matches!(&changes[..], [only] if only.contains("automatically")), "{changes:?}");
+
+    // The refusal of a record without a key gives this advice.
+    good(&broker, "topic alter orders --config cleanup.policy=delete");
+    broker.run_with(&["produce", "orders"], b"no key\n").good();
 }

@@ -23,6 +23,7 @@ const fn creating(is_automatic: bool) -> &'static str {
 }
 
 pub(super) fn created(
+    before: &Image,
     topic: &CreatedTopic,
     is_automatic: bool,
     defaults: &AppliedDefaults,
@@ -31,7 +32,15 @@ pub(super) fn created(
     let shape = format!("partitions={partitions}, replication_factor={replication_factor}");
     let own = own_settings(configs, usize::try_from(*replication_factor).unwrap_or(1), defaults);
     let action = creating(is_automatic);
-    AuditedEffect::StoredAs(vec![format!("{action} with {shape} and the settings {own}")])
+    let deleted = before.trashed_named(topic.name.as_str()).next_back().filter(|_| is_automatic);
+    let source = deleted.map_or_default(|deleted| {
+        format!(
+            "; it inherits partitions and settings from the deleted topic of its name (id={}), \
+             unlike a topic that is created explicitly",
+            deleted.id
+        )
+    });
+    AuditedEffect::StoredAs(vec![format!("{action} with {shape} and the settings {own}{source}")])
 }
 
 /// Names all that is needed to create the topic again.
