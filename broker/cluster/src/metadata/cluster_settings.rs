@@ -12,7 +12,9 @@ use std::str::FromStr;
 use std::time::Duration;
 
 pub use thalweg_config::Balance;
-use thalweg_config::{AUTO_CREATE_TOPICS, AppliedDefaults, Defaults, Disagreement, TopicRule};
+use thalweg_config::{
+    AUTO_CREATE_TOPICS, AppliedDefaults, Defaults, Disagreement, KafkaSetting, TopicRule,
+};
 use thalweg_protocol::BrokerId;
 use thalweg_units::{ByteSize, Millis};
 
@@ -158,7 +160,9 @@ impl ClusterSettings {
     }
 
     fn held_message(&self) -> Option<String> {
-        let names: Vec<_> = self.held_defaults().into_iter().map(Defaults::name_of).collect();
+        let keys = self.held_defaults();
+        let names: Vec<_> = keys.iter().copied().map(Defaults::name_of).collect();
+        let in_kafka: Vec<_> = keys.into_iter().map(KafkaSetting::name_of_default).collect();
         let reported = self.reported_defaults();
         let describe = |name: &String| {
             let held = self.get(BrokerId::NONE, name)?;
@@ -171,11 +175,14 @@ impl ClusterSettings {
         let held: Vec<_> = names.iter().filter_map(describe).collect();
         (!held.is_empty()).then(|| {
             format!(
-                "the configuration of a broker would keep fewer records than before, so {}. If that \
-                 is a mistake, correct the configuration and restart. To confirm the change, which \
-                 deletes those records, run `thalweg cluster set --reset {options}`",
+                "the configuration of a broker would keep fewer records than before, so {}, also for \
+                 new topics. If that is a mistake, correct the configuration and restart. To confirm \
+                 the change, which deletes those records, run `thalweg cluster set --reset {options}`, \
+                 or kafka-configs with `--entity-type brokers --entity-default --alter \
+                 --delete-config {in_kafka}`",
                 held.join(", and "),
-                options = names.join(" --reset ")
+                options = names.join(" --reset "),
+                in_kafka = in_kafka.join(",")
             )
         })
     }

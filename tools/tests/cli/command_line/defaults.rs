@@ -51,7 +51,9 @@ fn start_without_a_retention_keeps_it_until_the_command() {
     broker.log_until(command);
     let checked = good(&broker, "cluster check --wait");
     assert!(checked.contains(r#"stays "-1" instead of "604800000""#), "{checked}");
-    assert!(checked.contains(command), "{checked}");
+    for expected in [command, "also for new topics", "--delete-config log.retention.ms"] {
+        assert!(checked.contains(expected), "{checked}");
+    }
     good(&broker, command);
     assert!(!retention().contains("-1"));
     assert!(!good(&broker, "cluster check").contains("topic_defaults"));
