@@ -372,6 +372,9 @@ impl BrokerConfig {
             );
         }
         if errors.is_empty() {
+            errors.extend(kafka::missing_secret(&config, &settings));
+        }
+        if errors.is_empty() {
             errors.extend(validate::broker(&config).into_iter().map(ConfigError::Together));
         }
         if errors.is_empty() { Ok(config) } else { Err(ConfigErrors(errors)) }

@@ -27,5 +27,6 @@ pub(super) use hints::hint;
 pub use listeners::HostFacts;
 pub(super) use properties::is_properties;
 pub use properties::{is_named_properties, parse_properties};
+pub(super) use security::missing_secret;
 pub(super) use translation::translate;
 pub(super) use variables::{read_variables, unused_variables};

@@ -5,10 +5,12 @@
 
 mod demands;
 mod lookup;
+mod missing_secret;
 mod opening;
 mod sasl;
 mod ssl;
 mod translation;
 
 pub(super) use demands::{counterpart, is_about_security};
+pub(crate) use missing_secret::missing_secret;
 pub(super) use translation::translate_security;

@@ -95,6 +95,26 @@ fn secured_broker_keeps_each_listeners_protection() {
 }
 
 #[test]
+fn missing_secret_names_all_steps_as_the_source_spells_them() {
+    let sasl =
+        [("KAFKA_LISTENERS", "SASL_PLAINTEXT://h:1"), ("KAFKA_SASL_ENABLED_MECHANISMS", "PLAIN")];
+    let secret = ("THALWEG_CLUSTER_SECRET_FILE", "secret");
+    let password = ("THALWEG_ACCESS__ADMIN_PASSWORD_FILE", "password");
+    for expected in [sasl[0].0, secret.0, password.0, "thalweg user add", "--mechanism plain"] {
+        is_refused(&container(&sasl), expected);
+    }
+    let config = load(&container(&[sasl[0], sasl[1], secret, password]));
+    assert_eq!(config.access.admin_password_file.as_deref(), Some(Path::new("password")));
+
+    for expected in ["server.properties:", "access.admin_password_file", "scram-sha-512"] {
+        is_refused(&file(SECURED), expected);
+    }
+    let without_passwords = "listener.name.external.sasl.enabled.mechanisms=OAUTHBEARER";
+    is_refused(&file(&format!("{SECURED}{without_passwords}")), "super users");
+    is_refused(&file("access.mode=enforce"), "access.mode is \"enforce\"");
+}
+
+#[test]
 fn protocols_become_modes_and_logins() {
     let common =
         "ssl.keystore.location=k\nssl.truststore.location=t\nsasl.enabled.mechanisms=PLAIN\n";
