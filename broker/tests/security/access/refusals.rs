@@ -47,7 +47,9 @@ async fn caller_without_login_is_refused_before_enforcement() {
         let mut connection = Connection::connect(&broker.address()).await;
         let quotas =
             connection.try_kafka(1, &DescribeClientQuotasRequest::default()).await.unwrap();
-        assert_eq!((quotas.error_code, quotas.entries), (expected, None));
+        let listed =
+            if mode == AccessMode::Open { (ErrorCode::NONE, Some(0)) } else { (expected, None) };
+        assert_eq!((quotas.error_code, quotas.entries.as_ref().map(Vec::len)), listed);
 
         let deletions = vec![CredentialDeletion { name: "billing".to_owned(), mechanism: 1 }];
         let request = AlterUserScramCredentialsRequest { deletions, upsertions: Vec::new() };

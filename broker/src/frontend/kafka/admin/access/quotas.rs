@@ -39,7 +39,12 @@ impl Translate for DescribeClientQuotasRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let request = describe::Request { quotas: true, ..Default::default() };
         context.begin(request, move |response: Result<describe::Response, Failure>| {
-            let entries = response.and_then(|response| select(&self, &response.quotas));
+            let entries = match response {
+                Ok(response) => select(&self, &response.quotas),
+                // No quota applies on an open broker. Respond as Kafka does without quotas.
+                Err(failure) if failure.code == ErrorCode::SecurityDisabled => select(&self, &[]),
+                Err(failure) => Err(failure),
+            };
             whole_reply(
                 ApiKey::DescribeClientQuotas,
                 entries,
