@@ -227,8 +227,19 @@ impl GroupSettings {
     /// Checks a setting, and returns its value as it is stored. `None` stands for the default.
     pub fn check(name: &str, text: Option<&str>) -> Result<Option<String>, String> {
         let Some(key) = KEYS.iter().find(|key| key.name == name) else {
+            if name == "consumer.session.timeout.ms" {
+                return Err(format!(
+                    "{name} cannot be set for one group; set groups.consumer_session_timeout_ms \
+                     (Kafka's group.consumer.session.timeout.ms) in each broker's configuration, \
+                     and restart it"
+                ));
+            }
             let name = shortened(name);
-            return Err(match nearest(name, KEYS.iter().map(|key| key.name)) {
+            // A setting of queues does nothing for a consumer group or for Kafka Streams.
+            let is_for_other_groups = name.starts_with("consumer.") || name.starts_with("streams.");
+            let candidates = Self::names()
+                .filter(|known| !is_for_other_groups || known.starts_with("consumer."));
+            return Err(match nearest(name, candidates) {
                 Some(known) => format!("there is no setting {name:?}; did you mean {known}?"),
                 None => format!(
                     "there is no setting {name:?}; queues have settings such as share.ordering, and \
@@ -343,6 +354,10 @@ mod tests {
             ("share.record.lock.duration.ms", "999", "from 1000 to 43200000 ms"),
             ("share.delivery.count.limit", "-1", "from 0 to 32767"),
             ("share.orderin", "key", "did you mean share.ordering?"),
+            ("consumer.session.timeout.ms", "50000", "set groups.consumer_session_timeout_ms"),
+            ("consumer.heartbeat.interval.ms", "1000", "consumer groups have"),
+            ("streams.session.timeout.ms", "50000", "consumer groups have"),
+            ("consumer.offset.out.of.rang", "error", "did you mean consumer.offset.out.of.range?"),
             (DEAD_LETTER_TOPIC, "__consumer_offsets", "two underscores"),
             ("share.auto.offset.reset", "by_duration:1h", "by_duration:P1DT12H"),
         ] {
