@@ -2,7 +2,7 @@
 //! connection.
 
 use thalweg_client::Record;
-use thalweg_client::admin::ErasureRange;
+use thalweg_client::admin::{ClientQuery, ErasureRange};
 use thalweg_harness::until_async;
 use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::kafka::ErrorCode;
@@ -217,6 +217,10 @@ async fn tools_cannot_read_or_write_internal_topics() {
     assert!(client.topic(9, "__consumer_offsets").await.is_internal);
     let fetched = client.fetch(11, "__consumer_offsets", 0).await;
     assert_eq!(fetched.error_code, ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+    // A fetch has no field for the reason, so the list of clients shows it.
+    let admin = fixture.client().admin();
+    let clients = admin.list_clients(&ClientQuery::default()).await.unwrap().clients;
+    assert!(format!("{clients:?}").contains("kafka-consumer-groups"), "{clients:?}");
     let produced = client.produce(7, "__consumer_offsets", batch(&["v"])).await;
     assert_eq!(produced.error_code, ErrorCode::INVALID_TOPIC_EXCEPTION);
 }

@@ -82,10 +82,9 @@ impl RequestedPartitions {
             Ok(view.topic(id))
         };
         let (passed_id, refusal) = match found {
-            Ok(Some(topic)) if self.hides_internal && topic.internal => (
-                TopicId::NONE,
-                Some(Failure::new(ErrorCode::NotAuthorized, "the topic is internal")),
-            ),
+            Ok(Some(topic)) if self.hides_internal && topic.internal => {
+                (TopicId::NONE, Some(view.refuse_internal(topic)))
+            }
             Ok(topic) => (topic.map_or(id, |topic| topic.id), None),
             Err(denied) => (TopicId::NONE, Some(denied.shortened())),
         };

@@ -126,6 +126,16 @@ impl View {
         Ok(self.image.topic_named(name))
     }
 
+    /// The refusal of an internal topic's records. Notes its reason for the operator, because
+    /// Kafka's Fetch has no field for a message.
+    pub fn refuse_internal(&self, topic: &Topic) -> Failure {
+        let reason = "the topic is internal and has Thalweg's own format, so no right lets a client \
+                      read or write it; `thalweg group describe GROUP` and kafka-consumer-groups \
+                      show the offsets";
+        self.meter.refused(RefusalKind::Minor, Resource::Topic(topic.name.as_str()), None, reason);
+        Failure::new(ErrorCode::NotAuthorized, reason)
+    }
+
     /// The id of a topic on which the caller may carry out the operation. Audits nothing.
     pub fn id_for(&self, operation: Operation, name: &str) -> Option<TopicId> {
         let topic = self.image.topic_named(name)?;
