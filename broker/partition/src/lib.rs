@@ -29,7 +29,7 @@ mod state;
 mod tests;
 
 pub use background::compactor::{
-    Compactor, CompactorHandle, CompactorOptions, Standing, SteppedCompactor,
+    CompactionHold, Compactor, CompactorHandle, CompactorOptions, Standing, SteppedCompactor,
 };
 pub use background::key_indexer::{KeyIndexer, KeyIndexerOptions};
 pub use background::maintenance::{Maintenance, MaintenanceOptions};

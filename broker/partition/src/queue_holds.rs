@@ -37,6 +37,11 @@ impl TopicHold {
     pub fn start_in(&self, partition: PartitionIndex) -> Offset {
         self.starts.get(&partition).copied().unwrap_or(Offset::ZERO)
     }
+
+    /// Only the hold on a dead-letter topic lists no partition.
+    pub(crate) fn is_for_letters(&self) -> bool {
+        self.starts.is_empty()
+    }
 }
 
 /// The holds of all queues of the cluster.

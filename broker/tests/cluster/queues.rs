@@ -42,6 +42,7 @@ async fn no_replica_compacts_unfinished_jobs() {
         })
         .await;
         assert_eq!((status.runs, status.cleaned_end), (1, Offset::ZERO), "broker {broker}");
+        assert!(status.hold.is_some_and(|hold| hold.contains("mail")), "broker {broker}");
     }
     assert_eq!(read_values(&client, &topic, 3).await, ["a1", "a2", "a3"]);
 }

@@ -24,6 +24,8 @@ pub struct CompactionStatus {
     pub after_bytes: u64,
     /// The error of the last run; `None` if it succeeded.
     pub failure: Option<String>,
+    /// The queue that has held the last run back, with the offset and the remedy, for people.
+    pub hold: Option<String>,
 }
 
 impl CompactionStatus {
@@ -37,6 +39,7 @@ impl CompactionStatus {
             before_bytes: answer.before_bytes,
             after_bytes: answer.after_bytes,
             failure: answer.failure,
+            hold: answer.hold,
         }
     }
 }

@@ -63,6 +63,9 @@ message! {
         pub after_bytes: u64,
         /// Why the last run failed, if it did.
         pub failure: Option<String>,
+        /// The queue that has held the last run back, with offset and remedy. Its name needs
+        /// `Describe` on its group.
+        pub hold: Option<String> where version >= 1,
     }
 }
 

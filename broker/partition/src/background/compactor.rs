@@ -22,14 +22,14 @@ use thalweg_runtime::{Clock, Monotonic, Tasks, parallel_for_each, set_thread_nic
 use thalweg_safeguards::MutexExt;
 use thalweg_storage::{CompactionError, CompactionRequest, CompactionStats};
 
-pub use self::asked::{CompactorHandle, Standing};
+pub use self::asked::{CompactionHold, CompactorHandle, Standing};
 use self::asked::{CompactorShared, KeyMemory};
 use self::progress::RunProgress;
 use super::throttle::Throttle;
 use crate::driver::partition::Partition;
 use crate::driver::partition::cleanup::prepare_expiry;
 use crate::driver::table::PartitionTable;
-use crate::queue_holds::QueueHolds;
+use crate::queue_holds::{QueueHolds, TopicHold};
 
 /// The pause before a log whose run failed is tried again.
 const RETRY_AFTER: Duration = Duration::from_mins(5);
@@ -413,6 +413,8 @@ impl Worker {
             });
         };
         let is_held = first_held < request.high_watermark;
+        let hold = is_held.then(|| hindering_hold(partition, &request, first_held)).flatten();
+        self.note(topic_partition, |log| log.hold = hold);
         let high_watermark = request.high_watermark.min(first_held);
         let mut request =
             CompactionRequest { high_watermark, memory_bytes_max, is_asked, ..request };
@@ -484,6 +486,7 @@ impl Worker {
                         runs: log.runs + 1,
                         before_bytes: stats.before_bytes,
                         after_bytes: stats.after_bytes,
+                        hold: log.hold.take(),
                         ..Standing::default()
                     };
                 });
@@ -526,6 +529,33 @@ impl Worker {
     fn note(&self, topic_partition: TopicPartition, change: impl FnOnce(&mut Standing)) {
         change(self.shared.state.locked().logs.entry(topic_partition).or_default());
     }
+}
+
+/// The hold from `first_held` on, if a requested run would do more without it. Jobs in the active
+/// segment, or in segments that are compacted already, hinder nothing.
+fn hindering_hold(
+    partition: &Partition,
+    request: &CompactionRequest,
+    first_held: Offset,
+) -> Option<CompactionHold> {
+    let rules = partition.settings().log.compaction?;
+    let work_below = |high_watermark| {
+        let request = CompactionRequest { high_watermark, is_asked: true, ..*request };
+        let plan = partition.reader().plan_compaction(&rules, &request);
+        (plan.dirty_bytes, plan.has_due_tombstone_below(high_watermark))
+    };
+    if work_below(first_held) == work_below(request.high_watermark) {
+        return None;
+    }
+    let TopicPartition { topic, partition: index } = partition.topic_partition();
+    let holds = partition.directory().queue_holds.get().and_then(|holds| holds.newest());
+    let of_topic = holds.as_ref().and_then(|holds| holds.get(&topic));
+    let first = of_topic.into_iter().flatten().min_by_key(|hold| hold.start_in(index));
+    Some(CompactionHold {
+        queue: first.map(|hold| hold.queue.clone()),
+        start: first_held.max(partition.log_start()),
+        is_for_letters: first.is_some_and(TopicHold::is_for_letters),
+    })
 }
 
 fn pause_after(error: &CompactionError, is_stopped: bool) -> Duration {

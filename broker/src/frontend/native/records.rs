@@ -312,8 +312,8 @@ fn compacted(response: compact_topics::Response) -> Reply<native::CompactTopicsR
         response.items,
         |topic_partition, outcome| {
             let (log, failed) = split(outcome);
-            let (bytes, standing) = log.map_or_else(Default::default, |log| {
-                ((log.cleaned_end, log.clean_bytes, log.dirty_bytes), log.standing)
+            let (bytes, standing, hold) = log.map_or_else(Default::default, |log| {
+                ((log.cleaned_end, log.clean_bytes, log.dirty_bytes), log.standing, log.hold)
             });
             let (cleaned_end, clean_bytes, dirty_bytes) = bytes;
             native::CompactedPartition {
@@ -327,6 +327,7 @@ fn compacted(response: compact_topics::Response) -> Reply<native::CompactTopicsR
                 before_bytes: standing.before_bytes,
                 after_bytes: standing.after_bytes,
                 failure: standing.failure,
+                hold,
             }
         },
         |topic, partitions| native::CompactedTopic { topic, partitions },

@@ -27,12 +27,25 @@ pub struct Standing {
     pub after_bytes: u64,
     /// The reason why the last run failed.
     pub failure: Option<String>,
+    /// The hold that has kept the last run from a part of its work.
+    pub hold: Option<CompactionHold>,
     /// The log is not tried again before this time.
     pub(super) retry_at: Monotonic,
     /// Whether the last run began on a full disk.
     pub(super) lacked_space: bool,
     /// How often the requested run was interrupted.
     pub(super) interruptions: u32,
+}
+
+/// The [hold](crate::QueueHolds) at which a run has stopped.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CompactionHold {
+    /// The queue that is furthest behind; `None` if the newest lookup does not name it.
+    pub queue: Option<String>,
+    /// The first held offset.
+    pub start: Offset,
+    /// Whether the records are dead letters, and not jobs.
+    pub is_for_letters: bool,
 }
 
 impl Standing {

@@ -1,6 +1,6 @@
 //! Requests compaction runs and describes the state of compacted logs.
 
-use thalweg_partition::Standing;
+use thalweg_partition::{CompactionHold, Standing};
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
 use crate::api::audit::{AuditedChanges, AuditedEffect, Intent};
@@ -26,6 +26,8 @@ pub struct Response {
 #[derive(Debug)]
 pub struct CompactionOfLog {
     pub standing: Standing,
+    /// The hold of `standing` and its remedy, as the caller may see them.
+    pub hold: Option<String>,
     /// All records below it were compacted.
     pub cleaned_end: Offset,
     /// Bytes of closed segments that were compacted.
@@ -51,6 +53,11 @@ impl Call for Request {
     /// the progress.
     fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         answer_all(services, self.items.len(), move |services| {
+            let view = Guard::new(services, &context).view_to_check(Operation::Describe);
+            let shows = |queue: &str| {
+                view.as_ref()
+                    .is_none_or(|it| it.allows(Operation::Describe, Resource::Group(queue)))
+            };
             let log = |topic_partition: TopicPartition| {
                 let partition = services.table.get(topic_partition)?;
                 let plan = partition.plan_compaction(&*services.clock);
@@ -73,8 +80,10 @@ impl Call for Request {
                     AuditedChanges::begin(&context, false, [intent])
                         .conclude([AuditedEffect::Stored]);
                 }
+                let standing = services.compactor.standing(topic_partition);
                 Ok(CompactionOfLog {
-                    standing: services.compactor.standing(topic_partition),
+                    hold: standing.hold.as_ref().map(|hold| describe_hold(hold, shows)),
+                    standing,
                     cleaned_end,
                     clean_bytes: plan.map_or(0, |plan| plan.clean_bytes),
                     dirty_bytes: plan.map_or(0, |plan| plan.dirty_bytes),
@@ -88,5 +97,37 @@ impl Call for Request {
                     .collect(),
             })
         })
+    }
+}
+
+/// Names the queue only if the caller may describe it, which `shows` decides.
+fn describe_hold(hold: &CompactionHold, shows: impl Fn(&str) -> bool) -> String {
+    let queue = hold.queue.as_deref().filter(|&queue| shows(queue));
+    let queue = queue.map_or_else(|| "a queue".to_owned(), |queue| format!("queue {queue:?}"));
+    let remedy = if hold.is_for_letters {
+        "give that queue another dead-letter topic"
+    } else {
+        "finish its jobs, or delete that queue"
+    };
+    format!("held by {queue} from offset {}; {remedy}", hold.start)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hold_names_its_remedy_but_no_hidden_queue() {
+        let queue = Some("mail".to_owned());
+        let jobs = CompactionHold { queue, start: Offset::new(2), is_for_letters: false };
+        assert_eq!(
+            describe_hold(&jobs, |_| true),
+            r#"held by queue "mail" from offset 2; finish its jobs, or delete that queue"#
+        );
+        let letters = CompactionHold { is_for_letters: true, ..jobs };
+        assert_eq!(
+            describe_hold(&letters, |_| false),
+            "held by a queue from offset 2; give that queue another dead-letter topic"
+        );
     }
 }
