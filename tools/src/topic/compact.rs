@@ -59,6 +59,8 @@ pub(crate) struct CompactionRow {
     after_bytes: u64,
     /// The reason why the last run failed on some replica.
     failure: Option<String>,
+    /// The queue that has held the last run back on some replica, with the offset and the remedy.
+    hold: Option<String>,
     /// The brokers whose replicas were left out, because they are not in sync or did not answer.
     skipped_brokers: Vec<i32>,
 }
@@ -75,8 +77,14 @@ impl CompactionRow {
             before_bytes: status.before_bytes,
             after_bytes: status.after_bytes,
             failure: status.failure,
+            hold: status.hold,
             skipped_brokers: Vec::new(),
         }
+    }
+
+    /// The reason why the last run has left work undone.
+    fn obstacle(&self) -> Option<&str> {
+        self.failure.as_deref().or(self.hold.as_deref())
     }
 }
 
@@ -115,6 +123,7 @@ impl ReplicaCompactions {
             row.waits |= status.waits;
             let failure = status.failure.map(|failure| format!("broker {broker}: {failure}"));
             row.failure = row.failure.or(failure);
+            row.hold = row.hold.or(status.hold);
         }
         Ok(row)
     }
@@ -161,7 +170,8 @@ impl CompactArgs {
         for partition in partitions {
             rows.push(replicas.ask(partition, !self.status).await?);
         }
-        if !self.no_wait && !self.status {
+        let awaits_runs = !self.no_wait && !self.status;
+        if awaits_runs {
             for row in &mut rows {
                 while row.waits {
                     tokio::time::sleep(ASK_AGAIN).await;
@@ -171,13 +181,20 @@ impl CompactArgs {
         }
         show(console, &rows)?;
         replicas.note_skipped(console, &rows);
-        let failed = rows.iter().filter(|row| row.failure.is_some()).count();
-        if failed > 0 {
-            let of = rows.len();
-            return Err(Failure::failed(format!("{failed} of {of} partitions were not compacted")));
-        }
-        Ok(())
+        check_complete(&rows, awaits_runs)
     }
+}
+
+/// A hold is no fault, so it fails only a command that has waited for a complete run.
+fn check_complete(rows: &[CompactionRow], awaits_runs: bool) -> Result<(), Failure> {
+    let counted = rows.iter().filter(|row| awaits_runs || row.failure.is_some());
+    let failed: Vec<_> = counted.filter_map(|row| Some((row.partition, row.obstacle()?))).collect();
+    let Some((partition, obstacle)) = failed.first() else { return Ok(()) };
+    Err(Failure::failed(format!(
+        "{} of {} partitions were not compacted completely; partition {partition}: {obstacle}",
+        failed.len(),
+        rows.len()
+    )))
 }
 
 fn show(console: &mut Console, rows: &[CompactionRow]) -> Result<(), Failure> {
@@ -197,7 +214,7 @@ fn show(console: &mut Console, rows: &[CompactionRow]) -> Result<(), Failure> {
         let state = match &row.failure {
             Some(failure) => failure.clone(),
             None if row.waits => "waits".to_owned(),
-            None => String::new(),
+            None => row.hold.clone().unwrap_or_default(),
         };
         table.row([
             row.partition.to_string(),

@@ -248,9 +248,8 @@ async fn compact(
         *requested = if *cleaned_end == status.cleaned_end { *requested + 1 } else { 1 };
         *cleaned_end = status.cleaned_end;
         if *requested > FRUITLESS_RUNS_MAX {
-            let cause = status.failure.unwrap_or_else(|| {
-                "an open transaction or the backlog of a queue holds it back".to_owned()
-            });
+            let cause = status.failure.or(status.hold);
+            let cause = cause.as_deref().unwrap_or("an open transaction may hold it back");
             return Err(StageError::Refused(format!("broker {broker}: {cause}")));
         }
         if planned.hits_end == Offset::ZERO {

@@ -147,7 +147,8 @@ fn compaction_that_is_held_back_is_incomplete() {
     let ran = site.run("erase profiles --key anna --yes --output json");
     let ran = ran.failed(1, &["is not complete"]);
     assert_eq!(ran.refusal_codes(), [erase::NOT_COMPACTED.name]);
-    assert!(ran.stdout.contains("backlog of a queue") && !site.traces("data").is_empty());
+    assert!(ran.stdout.contains(r#"held by queue \"workers\" from offset 0"#), "{}", ran.stdout);
+    assert!(!site.traces("data").is_empty());
 }
 
 #[test]

@@ -181,11 +181,34 @@ fn compaction_spares_unfinished_jobs() {
     let days = Days::start("");
     days.publish("", "a:1\na:2\na:3\n");
     run(&days.broker, "topic alter jobs --config cleanup.policy=compact --yes").good();
-    run(&days.broker, "topic compact jobs").good();
+    run(&days.broker, "topic compact jobs").failed(1, &[r#"queue "mail" from offset 0"#]);
     assert_eq!(days.records("jobs"), "1\n2\n3\n");
     assert_eq!(work(&days.broker, 3), "123");
     run(&days.broker, "topic compact jobs").good();
     assert_eq!(days.records("jobs"), "3\n");
+}
+
+#[test]
+fn compaction_names_the_queue_that_holds_it_back() {
+    let days = Days::start("--config cleanup.policy=compact");
+    let status = || run(&days.broker, "topic compact jobs --status --output json").good().json();
+    days.publish("", "a:1\na:2\n");
+    assert_eq!(work(&days.broker, 2), "12");
+    days.publish("", "a:3\n");
+    run(&days.broker, "queue create ahead --topic jobs --from end").good();
+    let hold = r#"held by queue "mail" from offset 2; finish its jobs, or delete that queue"#;
+    run(&days.broker, "topic compact jobs").failed(1, &["partition 0", hold]);
+    assert_eq!(status()[0]["hold"], hold);
+    let table = run(&days.broker, "topic compact jobs --status").good().stdout;
+    assert!(table.contains(hold), "{table}");
+
+    run(&days.broker, "queue delete mail --yes").good();
+    run(&days.broker, "topic compact jobs").good();
+    assert_eq!(days.records("jobs"), "3\n");
+    // Jobs that are compacted already leave no work undone.
+    run(&days.broker, "queue create late --topic jobs").good();
+    run(&days.broker, "topic compact jobs").good();
+    assert!(status()[0]["hold"].is_null());
 }
 
 #[test]
