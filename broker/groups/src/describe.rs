@@ -19,6 +19,7 @@ use crate::request::{
     CommittedOffset, DescribedGroup, DescribedMember, DescribedOffset, GroupFilter, GroupState,
     ListedGroup, Subscription, by_topic,
 };
+use crate::starts::next_starts;
 use crate::state::Groups;
 use crate::table::GroupTable;
 use crate::watch::GroupReaders;
@@ -285,9 +286,21 @@ impl Group {
         all.into_iter().collect()
     }
 
+    /// Adds the topics in which the group has only starts, so that a reset covers them.
+    fn described_partitions(
+        &self,
+        classic_owners: &HashMap<TopicPartition, Name>,
+        topics: &dyn ClusterTopics,
+    ) -> Partitions {
+        let with_starts: BTreeSet<_> =
+            next_starts(self, topics).keys().map(|it| it.topic).collect();
+        let read = self.read_partitions(classic_owners, topics);
+        read.with(&Partitions::of_topics(&with_starts, topics))
+    }
+
     /// Whether [`Self::describe_offsets`] has a partition of this topic.
     fn has_offset_in(&self, topic: &str, topics: &dyn ClusterTopics) -> bool {
-        let read = self.read_partitions(&self.classic_owners(topics), topics);
+        let read = self.described_partitions(&self.classic_owners(topics), topics);
         read.iter().any(|topic_partition| topics.name_of(topic_partition.topic) == Some(topic))
     }
 
@@ -324,7 +337,7 @@ impl Group {
             is_outdated: self.is_outdated(topic_partition, topics),
             figures: None,
         };
-        self.read_partitions(&classic_owners, topics).iter().map(described).collect()
+        self.described_partitions(&classic_owners, topics).iter().map(described).collect()
     }
 }
 

@@ -183,7 +183,7 @@ fn check_item(
 }
 
 /// Returns the offsets at which a member [continues](starts) in its partitions, and otherwise the
-/// stored offsets.
+/// stored offsets. Kafka's tools also get the starts if they ask for all offsets.
 pub(crate) fn fetch(
     groups: &mut Groups,
     context: &GroupContext<'_>,
@@ -191,7 +191,11 @@ pub(crate) fn fetch(
 ) -> Result<ShardResponse, GroupError> {
     let mut offsets = stored_offsets(groups, context, fetch)?;
     if fetch.partitions.is_none() {
-        return Ok(ShardResponse::Offsets(offsets));
+        let is_kafkas_tool = fetch.follows_names && fetch.member.is_empty();
+        return Ok(match groups.table.get(fetch.group.as_str()).filter(|_| is_kafkas_tool) {
+            Some(group) => starts::list_with_starts(group, context.topics, fetch, offsets),
+            None => ShardResponse::Offsets(offsets),
+        });
     }
     let assignments = starts::assignments_of_sender(groups, context, fetch);
     let mut owned = offsets.iter_mut().filter_map(|(topic_partition, result)| {

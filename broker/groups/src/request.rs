@@ -602,7 +602,7 @@ pub enum ShardResponse {
     /// The response to commits and to deletions of offsets.
     Done(Each<()>),
     Offsets(Each<CommittedOffset>),
-    /// A member has asked for offsets. The request must be repeated with the ranges of these logs.
+    /// The request for offsets must be repeated with the ranges of these logs.
     NeedsLogRanges(Vec<TopicPartition>),
     Evictable(Option<EvictableGroup>),
     Described(Box<DescribedGroup>),

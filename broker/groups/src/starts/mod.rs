@@ -20,11 +20,13 @@
 //! | `subscriptions` | which partitions get a start, and when it ends |
 //! | `members` | whether a request for offsets comes from a member |
 //! | `resume` | the offset that a member gets |
+//! | `listing` | the starts that tools see |
 //!
-//! Invariants: a client that is no member gets no start; until its group has committed, a start
-//! serves one assignment; a partition with a commit has no start.
+//! Invariants: a client that is no member gets starts only in a list of all offsets; until its
+//! group has committed, a start serves one assignment; a partition with a commit has no start.
 
 mod connection;
+mod listing;
 mod log_range;
 mod members;
 mod resume;
@@ -33,6 +35,7 @@ mod subscriptions;
 
 pub use connection::ClientConnection;
 pub(crate) use connection::{Assignment, MemberConnection};
+pub(crate) use listing::{list_with_starts, next_starts};
 pub use log_range::{LogRange, LogRanges};
 pub(crate) use members::{assignments_of_sender, note_assignment, note_connection};
 pub(crate) use resume::resume;

@@ -118,9 +118,7 @@ fn use_start(
     let commits_instead = !has_committed
         && context.connection.is_some_and(|connection| connection.commits_first_position)
         && range.is_some_and(|range| range.high_watermark <= range.log_start);
-    let is_oldest =
-        !start.has_older_records || range.is_some_and(|range| start.offset <= range.log_start);
-    (is_oldest && !commits_instead).then_some(start.offset)
+    (start.applies(range) && !commits_instead).then_some(start.offset)
 }
 
 /// Reports each offset once, however often members ask before their next commit.

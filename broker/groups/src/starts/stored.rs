@@ -27,6 +27,11 @@ impl Start {
         Self { offset, has_older_records: range.log_start < offset, is_used: false }
     }
 
+    /// Whether no older record is left. `range` is `None` if the leader has not answered.
+    pub(super) fn applies(self, range: Option<LogRange>) -> bool {
+        !self.has_older_records || range.is_some_and(|range| self.offset <= range.log_start)
+    }
+
     pub(crate) fn encode(self, writer: &mut Writer) {
         put_i64(writer, self.offset.get());
         writer.u8(self.has_older_records.into());

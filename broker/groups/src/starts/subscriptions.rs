@@ -17,7 +17,7 @@ use super::log_range::LogRanges;
 use super::stored::{Start, TopicSubscription};
 use crate::group::Group;
 use crate::limits::has_room_for_starts;
-use crate::options::GroupContext;
+use crate::options::{ClusterTopics, GroupContext, TopicFacts};
 use crate::record::Name;
 use crate::state::Groups;
 
@@ -46,8 +46,11 @@ pub(crate) fn follow_subscriptions(groups: &mut Groups, context: &GroupContext<'
         let departure = group.departures.get(&subscription.topic).copied();
         // Members that read nothing prove no change.
         let since_now = (!subscribed.is_empty()).then(|| subscription.left.unwrap_or(context.wall));
-        let left = departure.or(since_now).filter(|_| !is_subscribed);
-        let of_missing = (subscription.topic == TopicId::NONE).then_some(MISSING_TOPIC_RETENTION);
+        // A stop restarts the retention of a missing topic, whose member may merely return last.
+        let is_missing = subscription.topic == TopicId::NONE;
+        let before_stop = subscription.left.filter(|_| !is_missing);
+        let left = departure.or(since_now).or(before_stop).filter(|_| !is_subscribed);
+        let of_missing = is_missing.then_some(MISSING_TOPIC_RETENTION);
         let kept_since = retention.or(of_missing).and_then(|time| context.expiry_time_before(time));
         let has_expired = left.zip(kept_since).is_some_and(|(left, kept_since)| left < kept_since);
         let has_ended = has_expired || left.is_some() && is_purged(subscription.topic, context);
@@ -161,24 +164,33 @@ fn follow_topic(
         return subscription;
     };
     let partitions = u32::try_from(facts.partitions).unwrap_or(u32::MAX);
-    let is_known = facts.id == subscription.topic;
+    for topic_partition in newer_partitions(subscription, facts, topics) {
+        add_start(groups, name, topic_partition, Start::FIRST_RECORD);
+    }
+    if facts.id == subscription.topic {
+        // Outdated metadata may lack partitions that another coordinator has seen.
+        let partitions = partitions.max(subscription.partitions);
+        return TopicSubscription { partitions, ..subscription };
+    }
+    TopicSubscription { topic: facts.id, partitions, since: context.wall, ..subscription }
+}
+
+/// The partitions of a topic that are newer than the subscription to its name.
+pub(super) fn newer_partitions(
+    subscription: TopicSubscription,
+    facts: TopicFacts,
+    topics: &dyn ClusterTopics,
+) -> impl Iterator<Item = TopicPartition> + use<> {
+    let partitions = u32::try_from(facts.partitions).unwrap_or(u32::MAX);
     let is_newer = |created: TimestampMs| created >= subscription.since;
-    let first_newer = if is_known {
+    let first_newer = if facts.id == subscription.topic {
         subscription.partitions
     } else if topics.records_since(facts.id).is_some_and(is_newer) {
         0
     } else {
         partitions
     };
-    for topic_partition in partitions_of(facts.id, first_newer, partitions) {
-        add_start(groups, name, topic_partition, Start::FIRST_RECORD);
-    }
-    if is_known {
-        // Outdated metadata may lack partitions that another coordinator has seen.
-        let partitions = partitions.max(subscription.partitions);
-        return TopicSubscription { partitions, ..subscription };
-    }
-    TopicSubscription { topic: facts.id, partitions, since: context.wall, ..subscription }
+    partitions_of(facts.id, first_newer, partitions)
 }
 
 fn add_start(groups: &mut Groups, name: &Name, topic_partition: TopicPartition, start: Start) {

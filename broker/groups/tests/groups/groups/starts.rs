@@ -233,11 +233,20 @@ impl Reader {
 
     /// The offsets of all partitions, asked for without a member id, as librdkafka does.
     fn offsets_over(&mut self, connection: u64) -> Vec<i64> {
+        let fetched = self.fetch(connection, Some(self.tester.world.all()));
+        fetched.into_iter().map(|(_, offset)| offset).collect()
+    }
+
+    fn fetch(
+        &mut self,
+        connection: u64,
+        partitions: Option<Vec<TopicPartition>>,
+    ) -> Vec<(TopicPartition, i64)> {
         let mut fetch = FetchOffsets {
             group: "g".to_owned(),
             member: String::new(),
             epoch: MemberEpoch::NONE,
-            partitions: Some(self.tester.world.all()),
+            partitions,
             requires_stable: true,
             follows_names: true,
             log_ranges: None,
@@ -253,7 +262,10 @@ impl Reader {
                         Err(GroupError::UnknownLogStart { .. }) => AGAIN,
                         Err(error) => panic!("{error}"),
                     };
-                    return offsets.into_iter().map(|(_, result)| offset(result)).collect();
+                    return offsets
+                        .into_iter()
+                        .map(|(key, result)| (key, offset(result)))
+                        .collect();
                 }
                 other => panic!("{other:?}"),
             }
@@ -267,6 +279,16 @@ impl Reader {
     /// The offsets that a tool gets, which has the member's client id and address.
     fn listed(&mut self) -> Vec<i64> {
         self.offsets_over(u64::MAX)
+    }
+
+    /// The offsets of all partitions according to a tool that names none of them.
+    fn listed_in_full(&mut self) -> Vec<i64> {
+        let listed: BTreeMap<_, _> = self.fetch(u64::MAX, None).into_iter().collect();
+        self.tester.world.all().iter().map(|it| listed.get(it).copied().unwrap_or(NONE)).collect()
+    }
+
+    fn described(&mut self) -> Vec<TopicPartition> {
+        self.tester.describe().unwrap().offsets.iter().map(|it| it.partition).collect()
     }
 
     fn pass_days(&mut self, days: u64) {
@@ -518,6 +540,7 @@ fn deleted_offsets_take_the_starts_along() {
         reader.produce(100);
         let partitions = (1..4).map(|index| reader.partition(index)).collect();
         reader.ask(Request::DeleteOffsets(DeleteOffsets { group: "g".to_owned(), partitions }));
+        assert_eq!(reader.listed_in_full(), [0, NONE, NONE, NONE]);
         assert_eq!(reader.start(), [0, NONE, NONE, NONE]);
     });
 }
@@ -534,6 +557,55 @@ fn starts_stay_after_the_group_has_left_their_topic() {
     reader.pass_days(30);
     reader.join("t");
     assert_eq!(reader.offsets()[..2], [0, 0]);
+}
+
+#[test]
+fn tools_see_an_idle_topic_until_the_group_leaves_it() {
+    let mut reader = Reader::new(false);
+    reader.create(&[0]);
+    reader.tester.world.create("u", 1);
+    let all = reader.tester.world.all();
+    reader.run = 1;
+    let joined = reader.ask(Request::Heartbeat(join("m-1", &["t", "u"])));
+    let ShardResponse::Heartbeat(joined) = joined else { panic!("{joined:?}") };
+    reader.epoch = joined.epoch.get();
+    assert_eq!(reader.listed_in_full(), [NONE, NONE], "the group has not committed");
+    reader.commit(0, 0);
+    reader.stop();
+    reader.produce(100);
+    reader.tester.reload();
+    assert_eq!(reader.listed_in_full(), [0, 0]);
+    assert_eq!(reader.described(), all);
+    reader.start();
+    assert_eq!(reader.listed_in_full(), [0, NONE]);
+    reader.stop();
+    assert_eq!(reader.listed_in_full(), [0, NONE]);
+    assert_eq!(reader.described(), [reader.partition(0)]);
+}
+
+#[test]
+fn tools_see_a_topic_that_has_replaced_another() {
+    in_both_protocols(|mut reader| {
+        reader.create(&[50]);
+        reader.start();
+        reader.commit(0, 50);
+        reader.stop();
+        reader.tester.world.delete("t");
+        reader.follow_topics();
+        reader.create(&[100, 100]);
+        assert_eq!(reader.listed_in_full(), [0, 0]);
+    });
+}
+
+#[test]
+fn tools_see_no_start_of_a_group_that_never_had_members() {
+    let mut reader = Reader::new(true);
+    reader.create(&[50]);
+    let partition = reader.partition(0);
+    reader.tester.commit("", -1, partition, 5).unwrap();
+    reader.pass_days(0);
+    reader.grow(&[100]);
+    assert_eq!(reader.listed_in_full(), [5, NONE]);
 }
 
 #[test]
@@ -588,6 +660,7 @@ fn random_history(seed: u64, totals: &mut Totals) -> GuaranteeResult {
                 _ => reader.ends()[index] += rng.i64(1..10),
             }
         }
+        let listed = reader.listed_in_full();
         for (index, offset) in reader.start().into_iter().enumerate() {
             let (first, is_committed) = owed[index];
             let log_start = reader.log_start(reader.partition(index));
@@ -597,6 +670,10 @@ fn random_history(seed: u64, totals: &mut Totals) -> GuaranteeResult {
                 return Err(format!(
                     "partition {index} of {owed:?}: {offset} instead of {expected}"
                 ));
+            }
+            // Tools see a position below the log start as it is, because it shows the loss.
+            if listed[index] != if is_provable { first } else { NONE } {
+                return Err(format!("partition {index} of {owed:?}: tools see {listed:?}"));
             }
             totals.starts += u64::from(is_provable && !is_committed);
             totals.unprovable += u64::from(!is_provable);

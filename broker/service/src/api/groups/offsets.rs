@@ -128,7 +128,7 @@ impl Call for FetchAllOffsets {
     }
 }
 
-/// Queues the request at once. Repeats it with the ranges of the logs if a member has sent it.
+/// Queues the request at once. Repeats it with the ranges of the logs if the shard needs them.
 fn fetch_offsets(
     services: &Arc<Services>,
     context: &Context,
