@@ -19,7 +19,8 @@ pub struct ErasureState {
 }
 
 impl ErasureState {
-    /// Rises after records were erased. Batches that were read earlier may still have them.
+    /// Rises after records were erased. Batches that were read earlier may still have them. An
+    /// erasure from before this replica was opened counts, too.
     pub fn changes(&self) -> u64 {
         self.changes.load(Ordering::Acquire)
     }
@@ -45,7 +46,9 @@ impl ErasureState {
     }
 
     pub fn note_gaps(&self) {
-        self.has_gaps.store(true, Ordering::Release);
+        if !self.has_gaps.swap(true, Ordering::AcqRel) {
+            self.note_change();
+        }
     }
 
     pub fn replica_wait(&self) -> Option<ExplainedWait> {
@@ -63,5 +66,18 @@ impl ErasureState {
 
     pub fn set_store_wait(&self, wait: Option<ExplainedWait>) {
         *self.store_wait.locked() = wait;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn earlier_erasures_count_as_one_change() {
+        let state = ErasureState::default();
+        state.note_gaps();
+        state.note_gaps();
+        assert_eq!(state.changes(), 1);
     }
 }
