@@ -336,7 +336,7 @@ impl Backlog {
     }
 
     /// Finishes the removed records in a range, except those that a worker has or that need a
-    /// letter. Returns their number.
+    /// letter. Returns their number. The other records in the range are known to exist.
     fn forget(&mut self, mut from: Offset, to: Offset, is_removed: impl Fn(Offset) -> bool) -> u64 {
         let mut count = 0;
         while let Some((offset, entry)) = self.entries.first_in(from..to.max(from)) {
@@ -353,6 +353,9 @@ impl Backlog {
                         death.is_removed = true;
                     }
                 }),
+                _ if entry.may_be_erased && !is_removed(offset) => {
+                    self.entries.note(offset, |entry| entry.may_be_erased = false);
+                }
                 _ => {}
             }
         }

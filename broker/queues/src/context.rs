@@ -59,7 +59,8 @@ pub struct LogFacts {
     pub is_mirror: bool,
     /// Whether a merge is about to carry the queue's state over, so that no job may be delivered.
     pub is_held: bool,
-    /// Changes when records were erased, which earlier reads may still have.
+    /// Changes when records were erased, which earlier reads may still have. Zero if no record of
+    /// the partition was ever erased.
     pub erasures: u64,
 }
 

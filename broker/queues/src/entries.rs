@@ -22,6 +22,7 @@
 //! Locked    -> Dead:      rejected, or the last attempt fails; an operator's skip also leads here
 //!                         from other states
 //! Dead      -> finished:  the dead letter is committed, or none is configured
+//! Available -> finished:  its record is no longer in the log; also from Held and Delayed
 //! finished  -> Cursor:    further records of its key may follow, and a rescan must find them
 //! ```
 
@@ -53,6 +54,8 @@ pub(crate) struct JobEntry {
     /// Whether its next attempt is the last, and the previous attempt may have crashed a worker.
     /// Not saved.
     pub(crate) is_suspect: bool,
+    /// Whether no read has found its record since the last erasure in the partition. Not saved.
+    pub(crate) may_be_erased: bool,
     /// The time at which the record became due. Not saved.
     pub(crate) since: TimestampMs,
 }
@@ -91,7 +94,8 @@ pub(crate) enum Holder {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Death {
-    /// The text for the letter. Saves do not store it.
+    /// The text for the letter: the queue's reason, and after a colon the worker's text, if there
+    /// is one. Saves do not store it.
     pub(crate) reason: Arc<str>,
     /// The number of the save that stores this state. The letter waits for that save.
     pub(crate) save: u64,
@@ -99,6 +103,13 @@ pub(crate) struct Death {
     pub(crate) is_removed: bool,
     /// Whether a former leader or a failed append may have written the letter already.
     pub(crate) may_have_letter: bool,
+}
+
+impl Death {
+    /// The reason without the worker's text, which may quote the record.
+    pub(crate) fn own_reason(&self) -> &str {
+        self.reason.split_once(':').map_or(&*self.reason, |(own, _)| own)
+    }
 }
 
 impl Holder {
@@ -124,6 +135,7 @@ impl JobEntry {
             redriven_after: None,
             is_hastened: false,
             is_suspect: false,
+            may_be_erased: false,
             since: TimestampMs::NONE,
         }
     }
@@ -150,6 +162,17 @@ impl JobEntry {
     /// Whether the time of delivery of its record still applies.
     pub(crate) const fn is_scheduled(&self) -> bool {
         self.attempts == 0 && !self.is_hastened
+    }
+
+    /// Whether a read must show if its record was erased. A locked record waits until its attempt
+    /// has failed.
+    const fn needs_check(&self) -> bool {
+        self.may_be_erased
+            && match &self.state {
+                EntryState::Available | EntryState::Held | EntryState::Delayed(_) => true,
+                EntryState::Dead(death) => !death.is_removed,
+                EntryState::Locked(_) | EntryState::Cursor => false,
+            }
     }
 
     pub(crate) const fn lock(&self) -> Option<&Lock> {
@@ -185,6 +208,8 @@ pub(crate) struct Index {
     pub(crate) former: BTreeSet<(u32, Offset)>,
     pub(crate) dead: BTreeSet<Offset>,
     pub(crate) cursors: BTreeSet<Offset>,
+    /// The entries that [need a check](JobEntry::needs_check). Each is also indexed by its state.
+    pub(crate) unchecked: BTreeSet<Offset>,
     /// The number of redriven entries, in any state.
     pub(crate) redriven: usize,
     /// Those with key order, by their hashes.
@@ -244,6 +269,16 @@ impl Entries {
         self.index.remove(offset, entry);
         change(entry);
         self.index.add(offset, entry);
+    }
+
+    /// Notes that the record of any entry may be gone.
+    pub(crate) fn note_erasure(&mut self) {
+        for (offset, entry) in &mut self.by_offset {
+            entry.may_be_erased = true;
+            if entry.needs_check() {
+                self.index.unchecked.insert(*offset);
+            }
+        }
     }
 
     /// Lets the locks of one attempt run until at least `expires`. Returns whether each of the
@@ -331,6 +366,9 @@ impl Index {
     }
 
     fn add(&mut self, offset: Offset, entry: &JobEntry) {
+        if entry.needs_check() {
+            self.unchecked.insert(offset);
+        }
         if entry.redriven_after.is_some() {
             let key = entry.hash.map(|hash| (hash, offset));
             self.redriven += 1;
@@ -359,6 +397,9 @@ impl Index {
     }
 
     fn remove(&mut self, offset: Offset, entry: &JobEntry) {
+        if entry.needs_check() {
+            self.unchecked.remove(&offset);
+        }
         self.redriven -= usize::from(entry.redriven_after.is_some());
         if let Some(hash) = entry.hash.filter(|_| entry.redriven_after.is_some()) {
             self.redriven_keys.remove(&(hash, offset));

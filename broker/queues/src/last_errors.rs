@@ -52,9 +52,13 @@ impl LastErrors {
         false
     }
 
-    /// The errors of the jobs that have had no attempt since.
+    /// The errors of the jobs that have had no attempt since. An error may quote its record, so it
+    /// is left out if that record may be erased.
     pub(crate) fn list(&self, entries: &Entries) -> impl Iterator<Item = JobError> {
-        let last = self.0.iter().filter(|failed| failed.is_last(entries));
+        let exists =
+            move |offset: Offset| entries.get(offset).is_some_and(|entry| !entry.may_be_erased);
+        let last =
+            self.0.iter().filter(move |failed| failed.is_last(entries) && exists(failed.offset));
         last.map(|failed| JobError { offset: failed.offset, message: failed.message.to_string() })
     }
 }

@@ -76,7 +76,8 @@ pub(crate) struct QueuePartition {
     reading: Option<(Purpose, Read)>,
     /// Whether records were erased since the read in flight has begun.
     is_read_outdated: bool,
-    /// The [`LogFacts::erasures`] from before all reads in `cache` and `ahead`.
+    /// The [`LogFacts::erasures`] from before all reads in `cache` and `ahead`. Zero at the open,
+    /// because the saved entries may be older than any erasure.
     erasures: u64,
     /// The last failed read, and the time of the next read.
     read_failure: Option<(ApiError, Monotonic)>,
@@ -131,6 +132,8 @@ enum Purpose {
     Load,
     /// Reads a record for an operator's command.
     Probe,
+    /// Finds out whether the record of an entry was erased.
+    Check,
 }
 
 /// A read that has met a damaged batch.
@@ -221,7 +224,7 @@ impl QueuePartition {
             scan: ScanState { touched_end: scan.touched_end.min(end), ..scan },
             cache: BatchCache::default(),
             is_read_outdated: false,
-            erasures: log.erasures,
+            erasures: 0,
             ahead: ReadAhead::NONE,
             reading: None,
             read_failure: None,
@@ -278,8 +281,8 @@ impl QueuePartition {
         self.look_ahead(context);
     }
 
-    /// Drops all batches that were read before an erasure. A job whose record is gone counts as
-    /// finished once a read has missed it.
+    /// Drops all batches that were read before an erasure, and has the record of each entry read
+    /// again. A job whose record is gone counts as finished once a read has missed it.
     fn follow_erasures(&mut self) {
         if planted(Defect::KeepErasedJobs) {
             return;
@@ -288,6 +291,7 @@ impl QueuePartition {
             self.cache = BatchCache::default();
             self.ahead = ReadAhead::NONE;
             self.is_read_outdated = self.reading.is_some();
+            self.backlog.entries.note_erasure();
         }
     }
 

@@ -314,7 +314,9 @@ impl QueuePartition {
             self.needs.counts_keys |= can_read && keys.short_list_end(COUNTED_MAX).is_some();
             self.needs.scans |=
                 can_read && self.backlog.end() < self.log.readable_end && self.lacks_look_ahead();
-            if self.needs.counts_keys || self.needs.scans || self.is_stale(context.now) {
+            let awaits_checks = can_read && self.unchecked().next().is_some();
+            let awaits_reads = self.needs.counts_keys || self.needs.scans || awaits_checks;
+            if awaits_reads || self.is_stale(context.now) {
                 return Poll::Pending;
             }
         }

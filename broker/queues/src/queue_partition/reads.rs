@@ -3,7 +3,8 @@
 //! one read in flight. Dead letters are made here, because they copy their records.
 //!
 //! A *probe* reads one record for an operator's command. Probes go first, then loads; scans and
-//! rescans take turns.
+//! rescans take turns. Last come the *checks*, which find the jobs that an erasure has removed. No
+//! load would find such a job before it is due.
 //!
 //! A read from the store that misses or fails is repeated after a pause, during which the records
 //! on the disk are read.
@@ -142,7 +143,9 @@ impl QueuePartition {
             _ if *from < self.log.log_start => true,
             Purpose::Load => self.backlog.entries.get(*from).is_none(),
             Purpose::Scan => self.backlog.end() != *from,
-            Purpose::Rescan | Purpose::Probe => self.backlog.keys().short_list_end(1).is_none(),
+            Purpose::Rescan | Purpose::Probe | Purpose::Check => {
+                self.backlog.keys().short_list_end(1).is_none()
+            }
         });
     }
 
@@ -180,6 +183,7 @@ impl QueuePartition {
         let scan = (demand.scans && self.ahead.is_empty()).then(|| self.backlog.end());
         let rescan = self.next_cursor().or_else(|| self.next_short_list(demand, limits));
         let rescan = rescan.filter(|(_, from)| may_rescan && is_readable(from));
+        let check = self.unchecked().find(is_readable);
         let (purpose, from) = match (probe, load, scan.filter(is_readable), rescan) {
             (Some(from), ..) => (Purpose::Probe, from),
             (_, Some(from), ..) => (Purpose::Load, from),
@@ -192,13 +196,21 @@ impl QueuePartition {
                 self.last_turn = Purpose::Rescan;
                 (Purpose::Rescan, from)
             }
-            _ => return,
+            _ => {
+                let Some(from) = check else { return };
+                (Purpose::Check, from)
+            }
         };
         let read = Read { from, bytes_max: limits.read_bytes_max, isolation: self.scan.isolation };
         self.reading = Some((purpose, read));
         // `limits` also reports the memory of this read, which other queue partitions must count.
         self.limits(context);
         effects.push(QueueEffect::Read(self.id, read));
+    }
+
+    /// The offsets in the log that wait for a check.
+    pub(super) fn unchecked(&self) -> impl Iterator<Item = Offset> {
+        self.backlog.entries.index().unchecked.range(self.log.log_start..).copied()
     }
 
     /// Adds the demand of commands and of the look ahead, the scan without a worker. The latter
@@ -298,6 +310,10 @@ impl QueuePartition {
             self.backlog.cut_lists(limits.waiting_max);
         }
         self.backlog.forget_missing(&chunk);
+        // The batches of a check would evict those that workers need.
+        if purpose == Purpose::Check {
+            return;
+        }
         // The first batch is the most recently used, because the read was for its records.
         for batch in chunk.batches.iter().rev() {
             self.cache.insert(batch);
@@ -308,6 +324,10 @@ impl QueuePartition {
         match (error.code, purpose) {
             (ErrorCode::Corrupt, Purpose::Probe) => {
                 return self.needs.probed = Some((from, Some(error)));
+            }
+            // An erasure waits for a damaged batch, so the job stays.
+            (ErrorCode::Corrupt, Purpose::Check) => {
+                return self.backlog.entries.note(from, |entry| entry.may_be_erased = false);
             }
             // A rescan that only counts blocked jobs holds up no job.
             (ErrorCode::Corrupt, Purpose::Rescan)
@@ -363,7 +383,8 @@ impl QueuePartition {
         None
     }
 
-    /// `None` if the letter copies a record that must be read first.
+    /// `None` if the record must be read first. The letter of a removed record lacks the worker's
+    /// text, which may quote erased data where no search by key finds it.
     fn letter(
         &mut self,
         offset: Offset,
@@ -373,8 +394,13 @@ impl QueuePartition {
     ) -> Option<Letter> {
         let mut letter =
             Letter { offset, attempts, message: death.reason.to_string(), record: None };
+        let is_removed = death.is_removed || offset < self.log.log_start;
         if !context.settings.copies_dead_records {
-            return Some(letter);
+            if is_removed {
+                return Some(Letter { message: death.own_reason().to_owned(), ..letter });
+            }
+            let is_unchecked = self.backlog.entries.index().unchecked.contains(&offset);
+            return (!is_unchecked || self.is_damaged(offset)).then_some(letter);
         }
         // Other letters wait for the repair of their record.
         let omits_damage = self.is_damaged(offset) && &*death.reason == SKIPPED;
@@ -385,9 +411,7 @@ impl QueuePartition {
                 letter.message.push_str(TOO_LARGE);
             }
             Some((batch, index)) => letter.record = Some(batch.only(index)),
-            None if death.is_removed || offset < self.log.log_start => {
-                letter.message.push_str(REMOVED);
-            }
+            None if is_removed => letter.message = format!("{}{REMOVED}", death.own_reason()),
             None if omits_damage => letter.message.push_str(DAMAGED),
             None => return None,
         }

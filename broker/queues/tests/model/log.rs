@@ -95,13 +95,14 @@ impl ModelQueueLog {
         self.records().any(|(_, record)| record.name == name)
     }
 
-    /// Moves the start, or compacts a batch other than the last.
+    /// Moves the start, or compacts or erases a batch other than the last.
     pub fn remove_records(&mut self, random: &mut fastrand::Rng) {
         if random.bool() {
             self.start = (self.start + random.i64(0..3)).min(self.end());
         } else if self.batches.len() > 1 {
             let index = random.usize(..self.batches.len() - 1);
             self.batches[index].bytes = None;
+            self.erasures += u64::from(index.is_multiple_of(2));
         }
     }
 

@@ -3,11 +3,11 @@
 //!
 //! A history has a tiny cache, few entries and few slots. Reads, calls and letters are late, lost
 //! and repeated. The shard is compacted, torn between two records and loaded again. Leaders are
-//! replaced and keep running. Retention, compaction and the loss of the log's tail remove records.
-//! The first leader gets the settings late. The queue is reset, and its ordering is switched. An
-//! operator retries, skips, redrives and pauses. A leader steps only after an event or at the time
-//! that it has named. `judge` sees only what workers and the operator see. In the end the faults
-//! stop, and every record must get finished.
+//! replaced and keep running. Retention, compaction, erasures and the loss of the log's tail remove
+//! records. The first leader gets the settings late. The queue is reset, and its ordering is
+//! switched. An operator retries, skips, redrives and pauses. A leader steps only after an event or
+//! at the time that it has named. `judge` sees only what workers and the operator see. In the end
+//! the faults stop, and every record must get finished.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -21,6 +21,7 @@ mod bad_jobs;
 mod commands;
 mod driver;
 mod elections;
+mod erasures;
 mod idle;
 mod judge;
 mod limits;
