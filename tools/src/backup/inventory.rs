@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use thalweg_client::access::{AclFilter, Permission, ResourceKind, WILDCARD};
 use thalweg_client::admin::{
     ConfigSource, DescribedConfig, DescribedGroup, GroupDetails, GroupProgress, QueueEntries,
     QueuePartition,
@@ -20,6 +19,7 @@ use thalweg_client::{
 };
 use thalweg_cluster::{ClusterSettings, ExportedAccess, TopicSettings};
 use thalweg_config::DEAD_LETTER_TOPIC;
+use thalweg_operations::access::forbidden_groups;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::QueueSettings;
 use thalweg_operations::values::printable;
@@ -305,42 +305,10 @@ impl Inventory {
     ) -> Result<Vec<String>, Failure> {
         let known: BTreeSet<&str> = self.groups.iter().map(|it| it.name.as_str()).collect();
         let names = former.iter().map(|it| it.name.as_str());
-        let missing: Vec<&str> = names.filter(|name| !known.contains(name)).collect();
-        forbidden_groups(admin, &missing).await
+        let missing: Vec<String> =
+            names.filter(|name| !known.contains(name)).map(str::to_owned).collect();
+        Ok(forbidden_groups(admin, &missing).await?)
     }
-}
-
-/// The names and prefixes of groups that this user may not describe, or only `*` if it lacks a
-/// right to all groups. A list of groups leaves those out without an error. Denials are found only
-/// if the user may list the ACLs.
-pub(super) async fn denied_groups(admin: &Admin) -> Result<Vec<String>, Failure> {
-    let acls = match admin.list_acls(AclFilter::default()).await {
-        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return Ok(Vec::new()),
-        Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => Vec::new(),
-        acls => acls?,
-    };
-    // Only an ACL for all groups covers a group of this name.
-    if !forbidden_groups(admin, &[WILDCARD]).await?.is_empty() {
-        return Ok(vec![WILDCARD.to_owned()]);
-    }
-    let denials = acls.iter().filter(|acl| {
-        acl.permission == Permission::Deny && acl.pattern.resource == ResourceKind::Group
-    });
-    let names: BTreeSet<&str> = denials.map(|acl| acl.pattern.name.as_str()).collect();
-    forbidden_groups(admin, &Vec::from_iter(names)).await
-}
-
-/// Those of the `names` that this user may not describe, whether or not such groups exist.
-async fn forbidden_groups(admin: &Admin, names: &[&str]) -> Result<Vec<String>, Failure> {
-    let mut forbidden = Vec::new();
-    for names in names.chunks(GROUPS_AT_ONCE) {
-        for GroupDetails { group, .. } in admin.describe_groups(names).await? {
-            if group.error.is_some_and(|error| error.code == ErrorCode::NotAuthorized) {
-                forbidden.push(group.group);
-            }
-        }
-    }
-    Ok(forbidden)
 }
 
 /// The users, ACLs and quotas; `None` if the cluster has no security.

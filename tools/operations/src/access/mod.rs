@@ -4,6 +4,7 @@
 
 mod acls;
 mod alter;
+mod hidden;
 mod names;
 mod no_effect;
 mod quotas;
@@ -14,6 +15,8 @@ mod users;
 
 pub use acls::{ShownAcl, add_acls, canonical, pattern, remove_acls, shown};
 pub use alter::alter;
+pub(crate) use hidden::may_describe_any_topic;
+pub use hidden::{denied_groups, forbidden_groups};
 pub use names::{operation, token_group, topic_pattern, user_name};
 pub use quotas::{
     Limit, ShownQuota, byte_rate, checked_quotas, group_quota_warning, quota_entity,
