@@ -24,6 +24,11 @@ use crate::run::catch_up;
 use crate::status::lag;
 use crate::table::{Table, Tables};
 
+const NO_MATCH: &str = "warning: no row matches, but only keys and headers were compared; to erase \
+                        by a value, name the positions of its rows";
+
+const NO_POSITION: &str = "warning: the table has no row at these positions";
+
 /// Options of `thalweg export erase`.
 #[derive(Debug, Args)]
 #[command(
@@ -88,7 +93,7 @@ pub(crate) struct EraseArgs {
 #[derive(Serialize)]
 struct ErasedRows<'a> {
     topic: &'a str,
-    /// `complete`, `incomplete` or `dry-run`.
+    /// `complete`, `no-match`, `incomplete` or `dry-run`.
     result: &'static str,
     rows: usize,
     positions: &'a BTreeSet<RowAddress>,
@@ -137,6 +142,9 @@ impl EraseArgs {
         }
         let are_keys_decoded = !eraser.has_undecoded_keys() || self.registry.is_off();
         self.print(&rows, are_keys_decoded && !eraser.has_further_rows(), console)?;
+        if rows.is_empty() {
+            console.note(if self.positions.is_empty() { NO_MATCH } else { NO_POSITION });
+        }
         if self.dry_run && !self.without_topic {
             note_lag(client, &table, console).await;
         }
@@ -239,6 +247,7 @@ impl EraseArgs {
     ) -> Result<(), Failure> {
         let (result, words) = match (self.dry_run, is_complete) {
             (true, _) => ("dry-run", "dry run: would erase"),
+            (false, true) if rows.is_empty() => ("no-match", "no match: erased"),
             (false, true) => ("complete", "complete: erased"),
             (false, false) => ("incomplete", "incomplete: erased"),
         };

@@ -68,6 +68,22 @@ fn follower_goes_on_after_the_erasure_of_a_compacted_key() {
 }
 
 #[test]
+fn erasure_without_a_match_is_not_called_complete() {
+    let lake = Lake::start(1);
+    lake.broker.run_with(&["produce", "orders"], b"secret\nother\n").good();
+    lake.export("run orders").good();
+    lake.thalweg("erase orders --contains secret --yes --accept large-share");
+    let missed = lake.export("erase orders --key secret --yes").good();
+    assert_eq!(missed.stdout, "no match: erased 0 rows of table orders\n");
+    assert!(missed.stderr.contains("name the positions"), "{missed:?}");
+    for result in ["complete", "no-match"] {
+        let erased = lake.export("erase orders 0/0 --yes --output json").good();
+        assert_eq!(erased.json()["result"], result);
+    }
+    assert_eq!(lake.texts("orders"), ["other"]);
+}
+
+#[test]
 fn dry_run_says_that_the_table_is_behind() {
     let lake = Lake::start(1);
     lake.thalweg("topic create users -p 1 -c cleanup.policy=compact");
