@@ -16,6 +16,7 @@ use thalweg_operations::find::{
     self, FindRequest, FindSummary, Finder, Hit, Line, PROGRESS_INTERVAL,
 };
 use thalweg_operations::read::{Encoding, IsolationName, JsonRecord, Reason};
+use thalweg_operations::topics::count_hidden;
 use thalweg_operations::values::printable;
 use thalweg_registry_client::{DecodedRecord, Decoder};
 
@@ -23,6 +24,9 @@ use super::conditions::{Conditions, SearchedTopics};
 use super::text;
 use crate::consume::{CsvArgs, Format, HELD_BACK_HINT, Printer, transaction_wait};
 use crate::schema_registry::{WarningDecoder, printed_encoding};
+
+const HIDDEN_TOPICS: &str = "note: the pattern selects only the topics that this user may see; \
+                             `thalweg user grant USER --monitor` shows a user all topics";
 
 /// Options of `thalweg find`.
 #[derive(Debug, Args)]
@@ -86,6 +90,8 @@ struct Ending {
     /// The signal that has stopped the search.
     signal: Option<&'static str>,
     hits_max: u64,
+    /// Whether the pattern may match topics that the user may not see.
+    may_miss_topics: bool,
     /// Whether the output has all values of the hits.
     printed: Result<(), Failure>,
 }
@@ -165,6 +171,8 @@ impl FindArgs {
         let mut summaries = Vec::new();
         let mut signals = None;
         let mut signal = None;
+        let may_miss_topics =
+            self.topics.is_pattern() && !matches!(count_hidden(&client.admin()).await, Ok(0));
         for topic in self.topics.chosen().names(&client.admin()).await? {
             request.topic.clone_from(&topic);
             let mut finder = Finder::start(&client, &request).await?;
@@ -188,7 +196,7 @@ impl FindArgs {
             }
         }
         let printed = output.printer.as_ref().map_or(Ok(()), Printer::finish);
-        Ok(Ending { summaries, signal, hits_max, printed })
+        Ok(Ending { summaries, signal, hits_max, may_miss_topics, printed })
     }
 
     /// Prints the hits of one topic. Returns the signal that has stopped the search.
@@ -253,7 +261,7 @@ impl FindArgs {
     }
 
     fn print_summary(&self, console: &mut Console, ending: Ending) -> Result<(), Failure> {
-        let Ending { summaries, signal, hits_max, printed } = ending;
+        let Ending { summaries, signal, hits_max, may_miss_topics, printed } = ending;
         let mut total = FindSummary::total(summaries.iter().map(|(_, summary)| summary));
         total.complete &= signal.is_none();
         let only = summaries.first().filter(|_| !self.topics.is_pattern());
@@ -272,6 +280,9 @@ impl FindArgs {
                 Some((topic, summary)) => text::summary(topic, summary, hits_max, signal.is_some()),
                 None => text::total(&summaries, &total),
             });
+        }
+        if may_miss_topics {
+            console.note(HIDDEN_TOPICS);
         }
         let has_enough = self.count == Some(total.progress.hits);
         for (topic, summary) in &summaries {

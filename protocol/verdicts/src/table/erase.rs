@@ -22,6 +22,11 @@ codes! {
     REFUSED = "refused", Unknown, RefuseUnlessLeftOut(EXCLUDE),
         "topic {topic} refuses the erasure: {cause}", "";
 
+    /// The settings say whether a topic is compacted, and so how its records must be erased.
+    HIDDEN_SETTINGS = "hidden-settings", Unknown, RefuseUnlessLeftOut(EXCLUDE),
+        "this user lacks the right describe-configs on {subjects}",
+        "; an admin adds it for all topics with `thalweg user grant USER --monitor`";
+
     /// Erasing the last value of a key would bring back an older value.
     COMPACTED_TOPIC = "compacted-topic", Lost, RefuseUnlessLeftOut(EXCLUDE),
         "topic {topic} is compacted, so only whole keys can be erased there",
@@ -102,16 +107,21 @@ codes! {
 
     IN_TRASH = "in-trash", Unknown, Report,
         "the trash has a deleted topic {topic}, which was not searched",
-        "; restore it and erase there, or purge it with `thalweg trash purge {topic}`";
+        "; restore it and erase there, or purge it with `thalweg trash purge {topic}`",
+        hint: "a purge leaves its dead letters and its exported table; erase in the table with \
+         `thalweg export erase {topic} --to URL --without-topic`";
+
+    /// The brokers leave those topics out of each list, also of the trash. The user needs the right
+    /// `describe` on the cluster and on every topic, without a denial.
+    HIDDEN_TOPICS = "hidden-topics", Unknown, Report,
+        "the pattern may match topics that this user lacks the right to describe",
+        "; name each topic instead, or have an admin run `thalweg user grant USER --monitor`";
 
     UNCHECKED = "unchecked", Unknown, Report,
         "{subjects} could not be checked: {cause}", "; repeat the command";
 
     BYTES_ONLY = "bytes-only", Harmless, Warn,
         "records of topic {topic} seem to have a schema, and only their bytes were compared", "";
-
-    HIDDEN_TOPICS = "hidden-topics", Harmless, Warn,
-        "the pattern was not compared with {topics} that this user may not see", "";
 
     /// A later compaction removes the tombstone.
     TOMBSTONES = "tombstones", Harmless, Warn,
@@ -127,8 +137,14 @@ codes! {
     /// of your own, delete the rows with SQL.
     TABLES = "tables", Harmless, Warn,
         "the exported table of {subjects} may keep the records of topic {topic}",
-        "; once the erasure is complete, erase there with `thalweg export erase {topic} --to URL \
-         --key KEY`";
+        "; once the erasure is complete, run `thalweg export erase {topic} --to URL` with \
+         {arguments}";
+
+    /// The group of an export loses its offsets when they expire, or when their topic is deleted.
+    OTHER_TABLES = "other-tables", Harmless, Warn,
+        "tables of deleted topics and of earlier exports keep their rows",
+        "; `thalweg export status --to URL` lists the tables, and `thalweg export erase` erases in \
+         each";
 
     UNLISTED_QUEUES = "unlisted-queues", Harmless, Warn,
         "{subjects} with further copies may exist: {cause}", "";

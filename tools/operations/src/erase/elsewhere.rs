@@ -2,20 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use thalweg_client::admin::GroupDetails;
-use thalweg_client::{Admin, ErrorCode};
+use thalweg_client::admin::{DescribedGroup, GroupDetails};
+use thalweg_client::{Admin, AdminError, ErrorCode};
 use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Finding, Subject, Verdict};
 
-use super::tables;
+use super::request::ErasureRequest;
+use super::tables::{self, EXPORT_GROUP_PREFIX};
 use super::verdict::about_topic;
+use crate::access::{denied_groups, may_describe_any_topic};
 use crate::queues::find_letter_topic;
 use crate::topics::{ChosenTopics, count_hidden};
-use crate::values::{count, printable};
+use crate::values::printable;
 use crate::{Failure, FailureKind};
 
-/// The most queues that one request describes.
-const QUEUES_AT_ONCE: usize = 100;
+/// The most groups that one request describes.
+const GROUPS_AT_ONCE: usize = 100;
+
+const HIDDEN_GROUPS: &str = "this user lacks the right describe on the cluster or on some groups, \
+                             which `thalweg user grant USER --monitor` adds";
 
 /// The sorted names of the chosen topics that exist. There may be none, but only if the cluster
 /// still has records of a deleted topic that is chosen.
@@ -44,66 +49,121 @@ async fn has_deleted(admin: &Admin, chosen: &ChosenTopics) -> bool {
     trash.into_iter().map(|topic| topic.name).chain(purged).any(|name| chosen.contains(&name))
 }
 
-/// The chosen topics in the trash.
-pub(super) async fn in_trash(admin: &Admin, chosen: &ChosenTopics) -> Verdict {
+/// The chosen topics that no search reaches: those in the trash, and those that the user may not
+/// see.
+pub(super) async fn unreached(admin: &Admin, chosen: &ChosenTopics) -> Verdict {
     let mut verdict = Verdict::default();
     let subject = Subject::Other("the trash".to_owned());
     let trash = verdict.checked(erase::UNCHECKED, subject, admin.list_trash().await);
     let deleted: BTreeSet<_> = trash.into_iter().flatten().map(|topic| topic.name).collect();
     let deleted = deleted.iter().filter(|name| chosen.contains(name));
     verdict.extend(deleted.map(|name| about_topic(erase::IN_TRASH, name)));
+    // The search itself fails for a named topic that is hidden.
+    if matches!(chosen, ChosenTopics::Matching { .. }) {
+        let sees_all = sees_all_topics(admin).await;
+        let subject = Subject::Other("the list of topics".to_owned());
+        if verdict.checked(erase::UNCHECKED, subject, sees_all) == Some(false) {
+            verdict.add(Finding::new(erase::HIDDEN_TOPICS, Subject::Everything));
+        }
+    }
     verdict
 }
 
-/// `names` are the chosen topics that exist. `earlier` is the result of [`in_trash`] from before
-/// they were listed: a topic that was restored since is in neither list now.
+/// The count leaves out deleted topics, which the trash and the leftovers hide by their names.
+async fn sees_all_topics(admin: &Admin) -> Result<bool, AdminError> {
+    match count_hidden(admin).await {
+        Ok(0) => may_describe_any_topic(admin).await,
+        Err(error) if error.code() != Some(ErrorCode::NotAuthorized) => Err(error),
+        _ => Ok(false),
+    }
+}
+
+/// Without the right to describe the cluster, a user cannot find the denials that hide groups.
+async fn sees_all_groups(admin: &Admin) -> Result<bool, AdminError> {
+    match admin.describe_cluster().await {
+        Ok(_) => Ok(denied_groups(admin).await?.is_empty()),
+        Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// `names` are the chosen topics that exist. `earlier` is the result of [`unreached`] from before
+/// they were listed: a topic that was restored or made visible since is in neither list now.
 pub(super) async fn find(
     admin: &Admin,
-    chosen: &ChosenTopics,
+    request: &ErasureRequest,
     names: &[String],
     earlier: Verdict,
 ) -> Verdict {
-    let mut verdict = in_trash(admin, chosen).await;
+    let mut verdict = unreached(admin, &request.topics).await;
     for finding in earlier {
         if !verdict.findings().contains(&finding) {
             verdict.add(finding);
         }
     }
-    // Only a user who may describe the cluster can count its topics.
-    if matches!(chosen, ChosenTopics::Matching { .. })
-        && let Ok(hidden @ 1..) = count_hidden(admin).await
-    {
-        let finding = Finding::new(erase::HIDDEN_TOPICS, Subject::Everything);
-        verdict.add(finding.with("topics", count(hidden, "topic")));
+    let mut groups = CopyingGroups::default();
+    if let Err(error) = groups.add_all(admin, names).await {
+        groups.gap = Some(error.to_string());
     }
-    if let Err(failure) = add_dead_letters(admin, names, &mut verdict).await {
-        let subject = Subject::Other("dead-letter topics".to_owned());
-        let cause = failure.without_hints().into_text();
+    if let Some(cause) = groups.gap {
+        let subject = Subject::Other("dead-letter topics and exported tables".to_owned());
         verdict.add(Finding::new(erase::UNLISTED_QUEUES, subject).with("cause", cause));
     }
-    verdict.extend(tables::find(admin, names).await);
+    verdict.extend(groups.dead_letters);
+    verdict.extend(tables::find(&groups.exports, names, &request.records));
     verdict.add(Finding::new(erase::BACKUPS, Subject::Everything));
     verdict.add(Finding::new(erase::STANDBYS, Subject::Everything));
     verdict
 }
 
-/// Adds the dead-letter topics of the queues that read the topics.
-async fn add_dead_letters(
-    admin: &Admin,
-    topics: &[String],
-    verdict: &mut Verdict,
-) -> Result<(), Failure> {
-    let listing = admin.list_groups(&[]).await?;
-    for queues in listing.queues().chunks(QUEUES_AT_ONCE) {
-        for GroupDetails { group, .. } in admin.describe_groups(queues).await? {
-            if group.offsets.iter().any(|topic| topics.contains(&topic.name))
-                && let Some(letters) = find_letter_topic(admin, &group.group).await?
-                && !topics.contains(&letters)
-            {
-                let queue = Subject::Group(format!("queue {}", printable(&group.group)));
-                verdict.add(Finding::new(erase::DEAD_LETTERS, queue).with("topic", letters));
+/// The groups that copy records: queues to their dead-letter topics, and exports to their tables.
+#[derive(Default)]
+struct CopyingGroups {
+    dead_letters: Vec<Finding>,
+    exports: Vec<DescribedGroup>,
+    /// One reason why those lists may be incomplete.
+    gap: Option<String>,
+}
+
+impl CopyingGroups {
+    async fn add_all(&mut self, admin: &Admin, topics: &[String]) -> Result<(), AdminError> {
+        let listing = admin.list_groups(&[]).await?;
+        self.gap = listing.missing.first().map(|shard| shard.error.to_string());
+        let queues: BTreeSet<String> = listing.queues().into_iter().collect();
+        let mut names: Vec<String> = listing.groups.into_iter().map(|it| it.group).collect();
+        names.retain(|name| queues.contains(name) || name.starts_with(EXPORT_GROUP_PREFIX));
+        for names in names.chunks(GROUPS_AT_ONCE) {
+            for GroupDetails { group, .. } in admin.describe_groups(names).await? {
+                if let Some(error) = &group.error
+                    && error.code != ErrorCode::UnknownGroup
+                {
+                    self.gap = Some(error.to_string());
+                } else if queues.contains(&group.group) {
+                    self.add_queue(admin, &group, topics).await;
+                } else {
+                    self.exports.push(group);
+                }
             }
         }
+        if !sees_all_groups(admin).await? {
+            self.gap = Some(HIDDEN_GROUPS.to_owned());
+        }
+        Ok(())
     }
-    listing.missing.first().map_or(Ok(()), |shard| Err(Failure::from_error(&shard.error)))
+
+    /// Adds the dead-letter topic of a queue that reads one of the topics.
+    async fn add_queue(&mut self, admin: &Admin, queue: &DescribedGroup, topics: &[String]) {
+        if !queue.offsets.iter().any(|topic| topics.contains(&topic.name)) {
+            return;
+        }
+        match find_letter_topic(admin, &queue.group).await {
+            Ok(Some(letters)) if !topics.contains(&letters) => {
+                let subject = Subject::Group(format!("queue {}", printable(&queue.group)));
+                let finding = Finding::new(erase::DEAD_LETTERS, subject).with("topic", letters);
+                self.dead_letters.push(finding);
+            }
+            Ok(_) => {}
+            Err(failure) => self.gap = Some(failure.without_hints().into_text()),
+        }
+    }
 }

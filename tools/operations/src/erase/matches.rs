@@ -1,12 +1,12 @@
 //! Searches a topic for the records to erase, and keeps only what identifies them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_client::{Client, Isolation, Offset, PartitionIndex, RecordRef};
 
-use crate::find::{FindProgress, FindRequest, FindSummary, Finder, Hit};
+use crate::find::{FindProgress, FindRequest, FindSummary, Finder, Hit, SearchKey};
 use crate::read::selection::borrowed;
 use crate::{Failure, Fingerprint};
 
@@ -40,6 +40,35 @@ pub(super) struct KeyHistory {
     /// Whether the newest record has nothing but the key.
     ends_with_tombstone: bool,
     has_value: bool,
+}
+
+/// Collects the hits of all topics, to point out conditions that may be misspelt.
+#[derive(Default)]
+pub(super) struct MatchTally {
+    has_hits: bool,
+    /// The stored keys. A key with a schema may have several.
+    keys: BTreeSet<Bytes>,
+}
+
+impl MatchTally {
+    pub(super) fn add(&mut self, found: &TopicMatches) {
+        self.has_hits |= !found.partitions.is_empty();
+        self.keys.extend(found.partitions.values().flat_map(|it| it.keys.keys().cloned()));
+    }
+
+    pub(super) fn hint(&self, conditions: &FindRequest) -> Option<String> {
+        let found = self.keys.len();
+        let fact = match &conditions.key {
+            _ if !self.has_hits => "no record matches".to_owned(),
+            Some(SearchKey::AnyOf(listed))
+                if conditions.has_only_keys() && found < listed.len() =>
+            {
+                format!("the search has found at most {found} of the {} keys", listed.len())
+            }
+            _ => return None,
+        };
+        Some(format!("{fact}; unless you repeat an erasure, look for typos and stray spaces"))
+    }
 }
 
 impl KeyHistory {

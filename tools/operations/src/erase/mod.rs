@@ -9,6 +9,8 @@
 //!   So it cannot hit another record that an election has put at the same offset.
 //! - The result is `complete` only after a search without gaps, and a positive answer from the
 //!   controller, from every broker and from the store.
+//! - A list that the user's rights may have shortened proves nothing. Hidden settings refuse the
+//!   erasure, hidden topics prevent `complete`, and hidden groups get a note.
 //! - No state is kept. A repeated erasure finds what is left, and waits for the open orders.
 //! - A report has no condition, and no part of a record.
 

@@ -14,11 +14,12 @@ use thalweg_client::{
 use thalweg_config::{TopicConfig, TopicOverrides, is_protected};
 use thalweg_protocol::native::ERASED_RANGES_MAX;
 use thalweg_units::timestamp;
-use thalweg_verdicts::Verdict;
+use thalweg_verdicts::table::erase;
+use thalweg_verdicts::{Finding, Subject, Verdict};
 
 use super::batches::{LocatedRecords, WantedRecords, count_records};
 use super::elsewhere;
-use super::matches::{self, PartitionMatches, TopicMatches};
+use super::matches::{self, MatchTally, PartitionMatches, TopicMatches};
 use super::request::{ChosenRecords, ErasureRequest, PositionRange};
 use super::verdict::{self, LARGE_SHARE_DIVISOR, TopicFacts};
 use crate::clock::wall_clock;
@@ -43,7 +44,7 @@ pub struct ErasurePlan {
     pub(super) topics: Vec<PlannedTopic>,
     /// The refusals, the gaps of the search, and the copies outside of these topics.
     pub verdict: Verdict,
-    /// The likely mistakes, if no record matches. They may quote the conditions.
+    /// The likely mistakes, if no record or not every key matches. They may quote the conditions.
     pub hints: Vec<String>,
 }
 
@@ -95,8 +96,9 @@ impl ErasurePlan {
                 verdict: Verdict::default(),
                 hints: Vec::new(),
             };
-            let trash = elsewhere::in_trash(&admin, &request.topics).await;
+            let unreached = elsewhere::unreached(&admin, &request.topics).await;
             let names = elsewhere::live_names(&admin, &request.topics).await?;
+            let mut tally = MatchTally::default();
             for name in &names {
                 let found = match &request.records {
                     ChosenRecords::Matching(conditions) => {
@@ -104,6 +106,7 @@ impl ErasurePlan {
                     }
                     ChosenRecords::At(_) => TopicMatches::default(),
                 };
+                tally.add(&found);
                 if let Some(summary) = &found.summary {
                     plan.hints.clone_from(&summary.hints);
                 }
@@ -112,12 +115,20 @@ impl ErasurePlan {
                 }
                 // After the search, so that the log starts cover all that it has missed.
                 let described = admin.describe_topic(name).await?;
-                plan.add_topic(&admin, request, &described, found).await?;
+                if has_settings(&described) {
+                    plan.add_topic(&admin, request, &described, found).await?;
+                } else {
+                    let topic = Subject::Topic(name.clone());
+                    plan.verdict.add(Finding::new(erase::HIDDEN_SETTINGS, topic));
+                }
             }
             if plan.records() > 0 {
                 plan.hints.clear();
             }
-            plan.verdict.extend(elsewhere::find(&admin, &request.topics, &names, trash).await);
+            if let ChosenRecords::Matching(conditions) = &request.records {
+                plan.hints.extend(tally.hint(conditions));
+            }
+            plan.verdict.extend(elsewhere::find(&admin, request, &names, unreached).await);
             Ok(plan)
         })
     }
@@ -215,13 +226,15 @@ impl ErasurePlan {
         planned
     }
 
-    /// False if a topic was replaced, its compaction was switched on or off, or its keys are now
-    /// protected. New records change nothing, so a plan stays current while applications write.
+    /// False if a topic was replaced, its compaction was switched on or off, its keys are now
+    /// protected, or its settings are hidden. New records change nothing, so a plan stays current
+    /// while applications write.
     pub async fn is_current(&self, admin: &Admin) -> Result<bool, Failure> {
         for topic in self.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
             let described = admin.describe_topic_metadata(&topic.name).await?;
             let is_compacted = config_of(&described).cleanup_policy.compacts();
             if described.id != topic.id
+                || !has_settings(&described)
                 || is_compacted != topic.is_compacted
                 || breaks_protection(&described, &topic.partitions)
             {
@@ -304,8 +317,11 @@ impl PlannedPartition {
     }
 }
 
-/// The defaults stand in for settings that the user may not read. The brokers refuse ranges in a
-/// compacted topic.
+/// A description has every setting, or none if the user may not read them.
+const fn has_settings(topic: &DescribedTopic) -> bool {
+    !topic.configs.is_empty()
+}
+
 fn config_of(topic: &DescribedTopic) -> TopicConfig {
     TopicConfig::resolve(&TopicOverrides::default(), &settings_of(topic))
 }

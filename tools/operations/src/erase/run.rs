@@ -240,7 +240,7 @@ mod tests {
     use thalweg_harness::ClosedPort;
 
     use super::*;
-    use crate::erase::{ErasureResult, elsewhere};
+    use crate::erase::{ChosenRecords, ErasureRequest, ErasureResult, elsewhere};
     use crate::topics::ChosenTopics;
 
     #[tokio::test]
@@ -260,7 +260,10 @@ mod tests {
         assert_eq!(report.result, ErasureResult::Incomplete);
         assert_eq!(report.codes, [erase::UNCHECKED.name].into());
 
-        let found = elsewhere::find(&client.admin(), &plan.chosen, &[], Verdict::default()).await;
+        let records = ChosenRecords::At(Vec::new());
+        let request =
+            ErasureRequest { topics: plan.chosen.clone(), records, has_no_schemas: false };
+        let found = elsewhere::find(&client.admin(), &request, &[], Verdict::default()).await;
         let codes = found.codes();
         assert_eq!(codes[..2], [erase::UNCHECKED, erase::UNLISTED_QUEUES]);
     }

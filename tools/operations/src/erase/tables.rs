@@ -1,46 +1,54 @@
 //! Names the tables that `thalweg export` keeps of the chosen topics.
 //!
-//! The cluster knows an export only by its group, which does not say where the table is.
+//! The cluster knows an export only by its group, which does not say where the table is. The group
+//! loses its offsets when they expire or their topic is deleted, so no list of tables is whole.
 
-use thalweg_client::Admin;
-use thalweg_client::admin::GroupDetails;
+use thalweg_client::StartAt;
+use thalweg_client::admin::DescribedGroup;
 use thalweg_verdicts::table::erase;
 use thalweg_verdicts::{Finding, Subject, Verdict};
 
-use crate::Failure;
+use super::request::ChosenRecords;
+use crate::find::FindRequest;
 use crate::values::printable;
 
 /// The beginning of the name of each group to which an export copies its positions.
 pub const EXPORT_GROUP_PREFIX: &str = "export.";
 
-/// The most groups that one request describes.
-const GROUPS_AT_ONCE: usize = 100;
-
-pub(super) async fn find(admin: &Admin, topics: &[String]) -> Verdict {
+pub(super) fn find(
+    groups: &[DescribedGroup],
+    topics: &[String],
+    records: &ChosenRecords,
+) -> Verdict {
     let mut verdict = Verdict::default();
-    if let Err(failure) = add_exports(admin, topics, &mut verdict).await {
-        let subject = Subject::Other("exported tables".to_owned());
-        let cause = failure.without_hints().into_text();
-        verdict.add(Finding::new(erase::UNLISTED_QUEUES, subject).with("cause", cause));
+    for group in groups.iter().filter(|it| it.group.starts_with(EXPORT_GROUP_PREFIX)) {
+        for topic in group.offsets.iter().filter(|topic| topics.contains(&topic.name)) {
+            let export = Subject::Group(format!("group {}", printable(&group.group)));
+            let finding = Finding::new(erase::TABLES, export).with("topic", &topic.name);
+            verdict.add(finding.with("arguments", arguments(records)));
+        }
     }
+    verdict.add(Finding::new(erase::OTHER_TABLES, Subject::Everything));
     verdict
 }
 
-async fn add_exports(
-    admin: &Admin,
-    topics: &[String],
-    verdict: &mut Verdict,
-) -> Result<(), Failure> {
-    let listing = admin.list_groups(&[]).await?;
-    let names = listing.groups.iter().map(|listed| listed.group.clone());
-    let exports: Vec<String> = names.filter(|name| name.starts_with(EXPORT_GROUP_PREFIX)).collect();
-    for groups in exports.chunks(GROUPS_AT_ONCE) {
-        for GroupDetails { group, .. } in admin.describe_groups(groups).await? {
-            for topic in group.offsets.iter().filter(|topic| topics.contains(&topic.name)) {
-                let export = Subject::Group(format!("group {}", printable(&group.group)));
-                verdict.add(Finding::new(erase::TABLES, export).with("topic", &topic.name));
-            }
+/// The arguments with which `thalweg export erase` finds the rows of these records, in words.
+fn arguments(records: &ChosenRecords) -> &'static str {
+    match records {
+        ChosenRecords::At(_) => "the same positions",
+        ChosenRecords::Matching(conditions) if suit_tables(conditions) => "the same conditions",
+        ChosenRecords::Matching(_) => {
+            "positions, because it compares only keys and headers: those of this report, and \
+             those of older rows, which a query of the table finds in the column `_record`"
         }
     }
-    listing.missing.first().map_or(Ok(()), |shard| Err(Failure::from_error(&shard.error)))
+}
+
+/// Whether `thalweg export erase` takes all of these conditions.
+fn suit_tables(conditions: &FindRequest) -> bool {
+    conditions.fields.is_empty()
+        && conditions.contains.is_empty()
+        && conditions.partition.is_none()
+        && conditions.from == StartAt::Earliest
+        && conditions.until == StartAt::Latest
 }

@@ -13,7 +13,7 @@ use crate::marks::{MarkedTopics, erase_completely, mark, traces_below};
 /// Asserts that the report has these codes, besides those that every report has.
 #[track_caller]
 fn assert_codes(report: &Value, codes: &[&Code]) {
-    let all = codes.iter().chain(&[erase::BACKUPS, erase::STANDBYS]);
+    let all = codes.iter().chain(&[erase::OTHER_TABLES, erase::BACKUPS, erase::STANDBYS]);
     let mut names: Vec<_> = all.map(|code| code.name).collect();
     names.sort_unstable();
     assert_eq!(report["codes"], json!(names), "{report:#}");
@@ -246,7 +246,34 @@ fn report_names_the_exports_of_the_topic() {
     assert_codes(&site.erase("orders --key anna"), &[erase::TABLES]);
     let printed = site.run("erase orders --key anna").good().stdout;
     assert!(printed.contains("the exported table of group export.lake may keep"), "{printed}");
-    assert!(printed.contains("`thalweg export erase orders --to URL --key KEY`"), "{printed}");
+    for (choice, arguments) in [
+        ("--key anna", "the same conditions"),
+        ("--key-contains anna --header a=b", "the same conditions"),
+        ("0/3", "the same positions"),
+        ("--contains Seestrasse", "positions, because"),
+        ("--field street=Seestrasse", "positions, because"),
+        ("--key anna --until 5", "positions, because"),
+    ] {
+        let printed = site.run(&format!("erase orders {choice} --dry-run")).good().stdout;
+        let step = format!("`thalweg export erase orders --to URL` with {arguments}");
+        assert!(printed.contains(&step), "{printed}");
+    }
+
+    site.run("topic delete orders --yes").good();
+    let printed = site.run("erase orders --key anna").failed(1, &["not complete"]).stdout;
+    assert!(printed.contains("export erase orders --to URL --without-topic"), "{printed}");
+}
+
+#[test]
+fn conditions_without_a_match_are_pointed_out() {
+    let site = ErasureSite::start();
+    site.create("orders", "");
+    std::fs::write(site.path("some"), "anna\nuser9 \n").unwrap();
+    std::fs::write(site.path("all"), "anna\nuser9\n").unwrap();
+    let notes = |choice: &str| site.run(&format!("erase orders {choice} --dry-run")).good().stderr;
+    assert!(notes("--key ana").contains("no record matches"));
+    assert!(notes("--keys-file some").contains("at most 1 of the 2 keys"));
+    assert!(!notes("--keys-file all").contains("typos"));
 }
 
 #[test]

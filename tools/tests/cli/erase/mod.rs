@@ -4,6 +4,7 @@ mod backups;
 mod command;
 mod leftovers;
 mod questions;
+mod rights;
 
 use std::path::PathBuf;
 

@@ -1,9 +1,8 @@
-//! The questions on a terminal, and the rights.
+//! The questions on a terminal.
 
 use thalweg_verdicts::table::erase;
 
 use super::ErasureSite;
-use crate::cli::access::Secured;
 use crate::cli::screen::terminal::Terminal;
 
 fn asked(site: &ErasureSite, arguments: &str) -> Terminal {
@@ -41,23 +40,4 @@ fn newer_topic_and_large_share_need_another_answer() {
     terminal.until("the second question again", is_asked(2));
     terminal.press("y\n");
     assert_eq!((terminal.end(), site.missing("orders")), (1, Vec::new()));
-}
-
-#[test]
-fn rights_to_read_and_delete_are_needed_and_enough() {
-    let secured = Secured::start();
-    secured.run("topic create orders -p 1").good();
-    secured.run("topic create payroll -p 1").good();
-    secured.run("produce orders --key anna").good();
-    secured.add("officer", "--read orders");
-    secured.run("acl add officer describe --cluster").good();
-    let line = "erase --pattern .* --key anna --yes --accept large-share";
-    let refused = secured.run_as("officer", line).failed(1, &["nothing was erased", "delete"]);
-    assert!(refused.stderr.contains(&erase::REFUSED.label()), "{refused:?}");
-
-    secured.run("acl add officer delete --topic orders").good();
-    let report = secured.run_as("officer", line).good().stdout;
-    assert!(report.contains(&erase::HIDDEN_TOPICS.label()), "{report}");
-    assert_eq!(secured.run("consume orders").good().stdout, "");
-    assert!(!secured.broker.log().contains("anna"));
 }
