@@ -485,6 +485,12 @@ impl ControllerService {
             }
             ProbeOutcome::Dead if !known.fenced => {
                 self.submit_all(self.due()).await;
+                // Another task may have taken the request for the fence, and still submit it.
+                let is_settled = |newest: &Arc<Image>| {
+                    let is_changed = |it: &Arc<Broker>| it.fenced || it.epoch != known.epoch;
+                    !self.controls(newest) || newest.broker(broker).is_none_or(is_changed)
+                };
+                drop(self.metadata().subscribe().wait_for(is_settled).await);
             }
             ProbeOutcome::Dead | ProbeOutcome::Unknown => {}
         }
