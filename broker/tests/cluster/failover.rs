@@ -149,11 +149,13 @@ async fn newest_offset_is_known_without_the_controller() {
 /// Brokers reserve producer ids when they start.
 #[tokio::test]
 async fn producers_start_without_the_controller() {
-    let mut cluster = Cluster::start(3);
+    let mut cluster = Cluster::start_with_sole_controller(3);
     let client = cluster.client();
     let topic = topic_on(&client, &[2, 3], &[]).await;
     for number in [2, 3] {
         until("producer ids are reserved", || cluster.producer_ids(number) >= 2 * 1_000).await;
+        // Without a controller, a replica that has missed the topic would never learn of it.
+        until("the topic is known", || cluster.image(number).topic_named(&topic).is_some()).await;
     }
     cluster.abandon_broker(1);
     let producer = within(client.producer().build()).await.unwrap();
