@@ -15,7 +15,7 @@ use thalweg_protocol::{
 
 use super::erasure_causes::{ErasureWait, LeftoverKind};
 use super::{Admin, name};
-use crate::error::AdminError;
+use crate::error::{AdminError, CallError};
 use crate::metadata::CachedTopic;
 use crate::record::Partition;
 use crate::router::TargetBroker;
@@ -159,6 +159,10 @@ impl Admin {
     pub async fn erasures(&self, topics: &[TopicId]) -> Result<Vec<PartitionErasure>, AdminError> {
         match self.ask_erasures(topics, false).await {
             Ok(response) => Ok(response.partitions.into_iter().map(partition_erasure).collect()),
+            // While a broker lacks the request, the metadata version admits no erasure.
+            Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {
+                Ok(Vec::new())
+            }
             Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Ok(Vec::new()),
             Err(error) => Err(error),
         }

@@ -16,6 +16,9 @@ use thalweg_protocol::native::{
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+const EARLIER_RELEASE: &str = "a broker of release 0.6.0 cannot tell their offsets (until all \
+                               brokers are upgraded, the program of 0.6.0 can make the backup)";
+
 /// Identifies a transaction by its producer and its start. The epoch changes if the producer
 /// restarts meanwhile.
 type Unfinished = (ProducerId, Option<TimestampMs>);
@@ -85,7 +88,7 @@ impl Coordinators<'_> {
         let decided = listed.filter(|it| it.state == TransactionState::Committing);
         Ok(ShardCommits {
             unfinished: decided.map(|commit| (commit.producer, commit.start_time)).collect(),
-            gap: Some("a broker of an earlier release cannot tell their offsets"),
+            gap: Some(EARLIER_RELEASE),
             ..ShardCommits::default()
         })
     }

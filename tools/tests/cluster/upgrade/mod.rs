@@ -4,6 +4,7 @@
 //! The tests with the previous release are ignored, because they need its binary in `OLD_THALWEG`.
 //! `make upgrade-test` builds it and runs them.
 
+mod commands;
 mod migration;
 mod queues;
 mod raising;
