@@ -40,7 +40,7 @@ struct PrintedRecord {
     /// The number of bytes up to its end.
     end: u64,
     partition: GroupPartition,
-    /// The offset to commit once it is done; `None` if that would skip another record.
+    /// The offset to commit once it is done; `None` if the member has lost its partition.
     next: Option<Offset>,
     leader_epoch: LeaderEpoch,
 }
@@ -84,21 +84,18 @@ impl Handover {
         if self.pipe.is_some() { &mut self.unsent } else { console.out() }
     }
 
-    /// Returns false if the record follows a skipped record, so that its group will read it again.
-    pub(super) fn add(&mut self, record: &ConsumedRecord) -> bool {
+    /// Ends a printed record, which must not [follow a skipped one](Self::follows_skipped).
+    pub(super) fn add(&mut self, record: &ConsumedRecord) {
         if self.printed.is_empty() {
             self.progress_at = Instant::now();
         }
-        let partition = partition_of(record);
-        let next = (!self.skipped.contains(&partition)).then(|| record.offset.next());
         let end = self.sent + self.unsent.len() as u64;
         self.printed.push_back(PrintedRecord {
             end,
-            partition,
-            next,
+            partition: partition_of(record),
+            next: Some(record.offset.next()),
             leader_epoch: record.leader_epoch,
         });
-        next.is_some()
     }
 
     /// Has the start of a partition without a committed offset committed, so that the next run does
@@ -110,6 +107,11 @@ impl Handover {
     /// Keeps all commits before a record that is not printed.
     pub(super) fn skip(&mut self, record: &ConsumedRecord) {
         self.skipped.insert(partition_of(record));
+    }
+
+    /// Whether a commit of this record would pass a record that is not printed.
+    pub(super) fn follows_skipped(&self, record: &ConsumedRecord) -> bool {
+        !self.skipped.is_empty() && self.skipped.contains(&partition_of(record))
     }
 
     /// Lets the reader end right after the last record, as it may if it knows their number.

@@ -67,8 +67,8 @@ struct Member<'a> {
     decoder: WarningDecoder,
     output: Handover,
     records: u64,
-    /// The number of printed records that follow a record after `--until`.
-    repeated: u64,
+    /// The number of records before `--until` that follow a newer record, and so are not printed.
+    deferred: u64,
     /// The partitions that have begun at `--from`, and not at a committed offset.
     uncommitted: BTreeSet<GroupPartition>,
     /// The result of reading, once the member only waits for the reader of the output.
@@ -120,7 +120,7 @@ pub(super) async fn read(
         decoder,
         output: Handover::new(),
         records: 0,
-        repeated: 0,
+        deferred: 0,
         uncommitted: BTreeSet::new(),
         ending: None,
     };
@@ -298,6 +298,9 @@ impl Member<'_> {
             drop(self.consumer.pause(record.topic.as_str(), record.partition));
         } else if until.is_some_and(|until| record.timestamp >= until) {
             self.output.skip(record);
+        } else if self.output.follows_skipped(record) {
+            // The group has one offset, so a later run would print this record again.
+            self.deferred += 1;
         } else if !self.is_before_start(record)
             && let Err(failure) = self.print(record, printer, console).await
         {
@@ -327,7 +330,7 @@ impl Member<'_> {
         printer.check_values().map_err(|failure| {
             failure.with_hint("the group stays before that record; read it with `--format json`")
         })?;
-        self.repeated += u64::from(!self.output.add(record));
+        self.output.add(record);
         self.records += 1;
         self.idle.reset();
         if self.args.count == Some(self.records) {
@@ -393,10 +396,10 @@ impl Member<'_> {
             Ok(()) => console.note(&format!("group {group}: ended")),
             Err(error) => console.note(&format!("warning: {error}")),
         }
-        if self.repeated > 0 {
+        if self.deferred > 0 {
             console.note(&format!(
-                "note: the group stays before the first record after --until, so it will read {} again",
-                values::count(self.repeated, "printed record")
+                "note: the group stays before the first record after --until, and leaves {} behind it for a run with a later --until",
+                values::count(self.deferred, "older record")
             ));
         }
         let waiting = self.output.waiting();

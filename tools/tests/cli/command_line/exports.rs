@@ -145,12 +145,31 @@ fn members_and_waiting_readers_keep_to_their_times() {
         line(&broker, &format!("consume events --format %o {options}")).good().stdout
     };
     assert_eq!(offsets("--from 2024-02-02 --count 3"), "1\n2\n4\n");
-    assert_eq!(offsets("--from 2024-02-02 --until 2024-02-04 --group g"), "1\n4\n");
+    assert_eq!(offsets("--from 2024-02-02 --until 2024-02-04 --group g"), "1\n");
     // The group has not skipped the record after the range.
     assert_eq!(offsets("--group g"), "2\n3\n4\n");
     let path = "/v1/topics/events/records?from=2024-02-02&until=2024-02-04&resume=0:2";
     let resumed = Http::of(&broker).get(path).good().json_lines();
     assert_eq!(resumed.iter().map(|it| &it["offset"]).collect::<Vec<_>>(), [4]);
+}
+
+#[test]
+fn runs_of_a_group_until_a_time_print_each_record_once() {
+    let (_folder, broker) = broker();
+    line(&broker, "topic create events --partitions 2").good();
+    for (partition, days) in [("0", [1, 2, 6, 1, 3]), ("1", [4, 1, 1, 8, 2])] {
+        let records = days.map(|day| format!("{{\"at\":\"2024-02-0{day}\"}}")).join("\n");
+        let produce = ["produce", "events", "--timestamp-field", "at", "--partition", partition];
+        broker.run_with(&produce, records.as_bytes()).good();
+    }
+    for (day, expected) in
+        [(3, "0:0 0:1"), (3, ""), (5, "1:0 1:1 1:2"), (7, "0:2 0:3 0:4"), (9, "1:3 1:4"), (9, "")]
+    {
+        let member = format!("consume events --group g --format %p:%o --until 2024-02-0{day}");
+        let ran = line(&broker, &member).good();
+        assert_eq!(ran.stdout.lines().collect::<Vec<_>>().join(" "), expected, "{ran:?}");
+        assert_eq!(ran.stderr.contains("with a later --until"), day < 9, "{ran:?}");
+    }
 }
 
 #[test]
