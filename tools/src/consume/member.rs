@@ -327,9 +327,9 @@ impl Member<'_> {
         let decoded = self.decoder.decode(record).await?;
         printer.write(self.output.out(console), record, &decoded)?;
         // A commit would keep the value from every later run.
-        printer.check_values().map_err(|failure| {
-            failure.with_hint("the group stays before that record; read it with `--format json`")
-        })?;
+        printer
+            .check_values()
+            .map_err(|failure| failure.with_hints(way_past(record, self.group)))?;
         self.output.add(record);
         self.records += 1;
         self.idle.reset();
@@ -518,6 +518,22 @@ impl Member<'_> {
         let own = members.find(|member| Some(&member.member) == own.as_ref());
         described.group.state == GroupState::Stable && own.is_some_and(|own| own.target.is_empty())
     }
+}
+
+/// The commands that show one record and move the group past it. Both name its partition, because
+/// a member with `--count 1` might take a record of another partition.
+fn way_past(record: &ConsumedRecord, group: &str) -> [String; 2] {
+    let ConsumedRecord { topic, partition, offset, .. } = record;
+    let group = values::shell_word(group);
+    let next = offset.next();
+    [
+        format!(
+            "the group stays before that record; `thalweg consume {topic} --partition {partition} --from {offset} --count 1 --format json` shows it"
+        ),
+        format!(
+            "while no member runs, `thalweg group reset {group} --topic {topic}:{partition} --to-offset {next} --execute` skips only that record"
+        ),
+    ]
 }
 
 /// Describes the records that the group misses because its committed offset is not in the log.

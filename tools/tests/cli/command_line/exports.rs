@@ -117,6 +117,25 @@ fn value_that_fills_no_column_fails_the_export() {
 }
 
 #[test]
+fn hints_lead_a_group_past_one_unreadable_value() {
+    let (_folder, broker) = broker();
+    line(&broker, "topic create events --partitions 2").good();
+    for (partition, values) in [("0", "{\"id\":1}\n"), ("1", "{\"id\":2}\nping\n{\"id\":3}\n")] {
+        broker.run_with(&["produce", "events", "--partition", partition], values.as_bytes()).good();
+    }
+    let export = || line(&broker, "consume events --group g --format csv --columns id");
+    let failed = export().failed(1, &["events:1 offset 1"]);
+    let hinted = failed.stderr.split('`').filter_map(|part| part.strip_prefix("thalweg "));
+    let followed: Vec<_> = hinted.map(|command| line(&broker, command).good()).collect();
+    assert_eq!(followed[0].json()["value"], "ping");
+    let rest = export().good();
+    let mut cells = value_cells(&failed.stdout, ',').split_off(1);
+    cells.extend(&value_cells(&rest.stdout, ',')[1..]);
+    cells.sort_unstable();
+    assert_eq!(cells, ["\"\"", "1", "2", "3"]);
+}
+
+#[test]
 fn json_object_keeps_digits_and_other_values() {
     let (_folder, broker) = broker_with("{\"id\":18446744073709551616.10}\nplain\n");
     let others = [json!({"value": "{\n\"a\": 1}"}), json!({"value": "", "value_base64": "/w=="})];
