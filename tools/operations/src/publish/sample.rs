@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use thalweg_client::{Client, ErrorCode, TopicId};
+use thalweg_client::{AdminError, Client, ErrorCode, RecordFilter, TopicId};
 use thalweg_protocol::murmur2::partition_for_key;
 use thalweg_registry_client::{KEY_SCHEMA_HEADER, Registry, SchemaId, schema_id};
 use tokio::sync::watch;
@@ -21,6 +21,8 @@ use crate::{Failure, FailureKind};
 /// The number of records from each end of the topic.
 const RECORDS: usize = 100;
 const READ_TIME_MAX: Duration = Duration::from_secs(5);
+/// A denial comes at once, whereas a permitted search may wait for other searches.
+const DENIAL_WAIT_MAX: Duration = Duration::from_secs(1);
 
 const AGE_MAX: Duration = Duration::from_secs(50);
 /// Each new attempt without the right to read is a denial in the audit log.
@@ -78,6 +80,11 @@ impl KeySample {
     }
 
     async fn read(client: &Client, topic: &SampledTopic) -> Result<Self, Failure> {
+        if let Ok(Err(error)) = timeout(DENIAL_WAIT_MAX, try_search(client, &topic.name)).await
+            && error.code() == Some(ErrorCode::NotAuthorized)
+        {
+            return Err(error.into());
+        }
         let request = ReadRequest::new(&topic.name);
         let oldest = page(client, &request, Direction::Newer, None, RECORDS).await?;
         let mut is_partial = has_gap(&oldest);
@@ -105,6 +112,13 @@ impl KeySample {
         // Without a live key, only the deleted keys show how the unread keys are stored.
         Ok(if is_partial && live.encodings.is_empty() { deleted } else { live })
     }
+}
+
+/// Tests the right to read. Brokers report a denied fetch as a problem of its client, but not a
+/// denied search.
+async fn try_search(client: &Client, topic: &str) -> Result<(), AdminError> {
+    let mut search = client.search(topic, RecordFilter::new()).hits_max(1).start().await?;
+    search.next().await.transpose().map(drop)
 }
 
 fn has_gap(read: &RecordPage) -> bool {

@@ -1,7 +1,7 @@
 //! The log, the check and the list of clients name a refused client, its topic and the reason.
 
 use thalweg_harness::raw::Connection;
-use thalweg_harness::{until_async, until_blocking};
+use thalweg_harness::{run, until_async, until_blocking};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::heartbeat::HeartbeatRequest;
 use thalweg_protocol::kafka::metadata::{MetadataRequest, MetadataTopic};
@@ -82,6 +82,27 @@ async fn denied_rights_are_traced() {
         let shown = secured.run_as("watcher", line).good().stdout;
         assert!(shown.contains("refus") && !shown.contains("absent"), "{shown}");
     }
+}
+
+#[test]
+fn checks_of_a_write_only_producer_are_no_refusals() {
+    let secured = Secured::start_set("optional", "enforce");
+    secured.run("topic create shop.stock --partitions 2 -c cleanup.policy=compact").good();
+    secured.run("topic create shop.orders --partitions 2").good();
+    secured.add("shop", "--write shop.*");
+    for _ in 0..4 {
+        secured.run_as("shop", "produce shop.stock --key a").good();
+        let login = "--user shop --password-file shop.password";
+        let mut produce = secured.command(&format!("produce shop.orders --format json {login}"));
+        run(&mut produce, br#"{"key":"a","value":null}"#).good();
+    }
+    let check = || secured.run("cluster check").good().stdout;
+    assert!(!check().contains("keeps refusing"), "{}", check());
+
+    for _ in 0..3 {
+        secured.run_as("shop", "consume shop.stock").failed(1, &["read"]);
+    }
+    assert!(check().contains("keeps refusing"), "{}", check());
 }
 
 #[tokio::test]

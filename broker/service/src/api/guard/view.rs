@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use thalweg_auth::{Denied, Resource, Rights};
 use thalweg_cluster::{Broker, Image, Refusal, Topic};
 use thalweg_protocol::access::Operation;
+use thalweg_protocol::native::Api;
 use thalweg_protocol::{BrokerId, ClusterId, ErrorCode, TopicId};
 
 use crate::api::Failure;
@@ -204,8 +205,10 @@ impl View {
     }
 
     fn check(&self, operation: Operation, resource: Resource<'_>) -> Result<(), Denied> {
-        // Tools try these, and show less without the right. Only the audit log has such denials.
+        // Tools try these, and show or check less without the right. Only the audit log has such
+        // denials.
         let is_optional = operation == Operation::DescribeConfigs
+            || self.request == Api::FindRecords.name()
             || (resource == Resource::Cluster && operation != Operation::IdempotentWrite);
         self.rights.require(&self.image, self.request, operation, resource).inspect_err(|denied| {
             if !is_optional {
