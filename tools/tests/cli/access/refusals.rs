@@ -129,7 +129,7 @@ async fn producer_that_begins_during_a_stop_is_traced() {
     secured.run("cluster set space_limit.shop.*=1MiB").good();
     for _ in 0..3 {
         let mut produce = secured.command("produce shop.orders --timeout 2s");
-        thalweg_harness::run(&mut produce, "x".repeat(900_000).as_bytes());
+        run(&mut produce, "x".repeat(900_000).as_bytes());
     }
     until_async("the topic is stopped", async || {
         secured.run("cluster check").stdout.contains("takes no records")

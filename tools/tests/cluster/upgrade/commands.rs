@@ -38,7 +38,7 @@ async fn backups_and_commands_work_during_an_upgrade() {
         };
         // A commit marker and a group make the backup ask the coordinators.
         let record = format!("{upgraded}\n");
-        run(&mut command("produce events --transactional-id import"), record.as_bytes()).good();
+        run(&mut command("produce events --transaction import"), record.as_bytes()).good();
         let read = run(&mut command("consume events --group readers --count 1"), b"").good();
         assert_eq!(read.stdout, record);
         for line in EVERYDAY {
