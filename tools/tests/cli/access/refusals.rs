@@ -1,7 +1,7 @@
 //! The log, the check and the list of clients name a refused client, its topic and the reason.
 
 use thalweg_harness::raw::Connection;
-use thalweg_harness::{until_async, until_blocking};
+use thalweg_harness::{run, until_async, until_blocking};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::heartbeat::HeartbeatRequest;
 use thalweg_protocol::kafka::metadata::{MetadataRequest, MetadataTopic};
@@ -84,6 +84,27 @@ async fn denied_rights_are_traced() {
     }
 }
 
+#[test]
+fn checks_of_a_write_only_producer_are_no_refusals() {
+    let secured = Secured::start_set("optional", "enforce");
+    secured.run("topic create shop.stock --partitions 2 -c cleanup.policy=compact").good();
+    secured.run("topic create shop.orders --partitions 2").good();
+    secured.add("shop", "--write shop.*");
+    for _ in 0..4 {
+        secured.run_as("shop", "produce shop.stock --key a").good();
+        let login = "--user shop --password-file shop.password";
+        let mut produce = secured.command(&format!("produce shop.orders --format json {login}"));
+        run(&mut produce, br#"{"key":"a","value":null}"#).good();
+    }
+    let check = || secured.run("cluster check").good().stdout;
+    assert!(!check().contains("keeps refusing"), "{}", check());
+
+    for _ in 0..3 {
+        secured.run_as("shop", "consume shop.stock").failed(1, &["read"]);
+    }
+    assert!(check().contains("keeps refusing"), "{}", check());
+}
+
 #[tokio::test]
 async fn refused_automatic_creation_is_traced() {
     let (secured, mut shop) = start("--manage shop.* --write shop.*").await;
@@ -108,7 +129,7 @@ async fn producer_that_begins_during_a_stop_is_traced() {
     secured.run("cluster set space_limit.shop.*=1MiB").good();
     for _ in 0..3 {
         let mut produce = secured.command("produce shop.orders --timeout 2s");
-        thalweg_harness::run(&mut produce, "x".repeat(900_000).as_bytes());
+        run(&mut produce, "x".repeat(900_000).as_bytes());
     }
     until_async("the topic is stopped", async || {
         secured.run("cluster check").stdout.contains("takes no records")
