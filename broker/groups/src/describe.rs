@@ -278,7 +278,7 @@ impl Group {
         let exists =
             |topic_partition: &TopicPartition| topics.with_id(topic_partition.topic).is_some();
         let mut all: Vec<TopicPartition> = known.chain(awaited).filter(exists).collect();
-        if self.epoch() > GroupEpoch::new(0) {
+        if self.has_had_members() {
             let ids: BTreeSet<_> =
                 all.iter().map(|topic_partition| topic_partition.topic).collect();
             all.extend(Partitions::of_topics(&ids, topics).iter());

@@ -94,6 +94,11 @@ impl Group {
         self.stored.as_ref().map_or(GroupEpoch::new(0), |stored| stored.epoch)
     }
 
+    /// Commits alone do not advance the epoch.
+    pub(crate) fn has_had_members(&self) -> bool {
+        self.epoch() > GroupEpoch::new(0)
+    }
+
     pub(crate) fn kind(&self) -> GroupKind {
         self.stored.as_ref().map_or(GroupKind::Consumer, |stored| stored.kind)
     }

@@ -96,10 +96,14 @@ impl Groups {
         Round { records, notices, completed: self.pending.take_completed(), ..Round::default() }
     }
 
-    /// Expires sessions. All requests received up to `processed_until` were processed, so sessions
-    /// expire against that time.
+    /// Expires sessions, and follows an upgrade. All requests received up to `processed_until` were
+    /// processed, so sessions expire against that time.
     pub(crate) fn tick(&mut self, context: &GroupContext<'_>, processed_until: Monotonic) -> Round {
         self.processed_until = processed_until;
+        if self.awaits_upgrade && context.has_safe_defaults && context.has_current_lease {
+            self.awaits_upgrade = false;
+            starts::follow_all_subscriptions(self, context);
+        }
         if planted(Defect::NeverFence) {
             return self.finish_round(context);
         }

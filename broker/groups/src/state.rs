@@ -52,6 +52,8 @@ pub struct Groups {
     pub(crate) pending_offsets: PendingOffsets,
     /// Whether the round has a response that a deposed coordinator must not send.
     pub(crate) needs_barrier: bool,
+    /// Whether a group has gone without starts, because the metadata version was too low.
+    pub(crate) awaits_upgrade: bool,
     /// The wall-clock time at which the shard was loaded.
     pub(crate) load_time: TimestampMs,
     violation: Option<Violation>,
@@ -73,6 +75,7 @@ impl Groups {
             patterns: Patterns::default(),
             pending_offsets: PendingOffsets::default(),
             needs_barrier: false,
+            awaits_upgrade: false,
             load_time: TimestampMs::NONE,
             violation: None,
         }

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use thalweg_protocol::{GroupEpoch, TopicId, TopicPartition};
+use thalweg_protocol::{TopicId, TopicPartition};
 
 use super::stored::Start;
 use super::subscriptions::newer_partitions;
@@ -23,8 +23,7 @@ pub(crate) fn next_starts(
     topics: &dyn ClusterTopics,
 ) -> BTreeMap<TopicPartition, Start> {
     let mut starts = BTreeMap::new();
-    let has_had_members = group.epoch() > GroupEpoch::new(0);
-    if group.is_queue() || group.offsets.is_empty() || !has_had_members {
+    if group.is_queue() || group.offsets.is_empty() || !group.has_had_members() {
         return starts;
     }
     let with_offsets: BTreeSet<TopicId> = group.offsets.keys().map(|it| it.topic).collect();

@@ -6,6 +6,9 @@
 //! | the known topic, with further partitions | offset 0 in the further partitions |
 //! | created after the subscription | offset 0 |
 //! | older, restored, or a former mirror | their log ends, once the leaders have answered |
+//!
+//! A group from before metadata version 9 counts as subscribing at the upgrade, also to the topics
+//! in which it only has commits, and also if it is stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,12 +34,18 @@ const MISSING_TOPIC_RETENTION: Duration = Duration::from_hours(7 * 24);
 
 /// Makes the stored subscriptions and starts of a group match its members and offsets.
 pub(crate) fn follow_subscriptions(groups: &mut Groups, context: &GroupContext<'_>, name: &Name) {
-    let Some(group) = groups.table.get(name).filter(|_| context.has_safe_defaults) else { return };
+    if !context.has_safe_defaults {
+        groups.awaits_upgrade = true;
+        return;
+    }
+    let Some(group) = groups.table.get(name) else { return };
     if group.is_queue() {
         return groups.forget_starts(name);
     }
     let subscribed = group.subscribed_names(context.topics);
     let with_offsets: BTreeSet<TopicId> = group.offsets.keys().map(|it| it.topic).collect();
+    // Later, a stopped group lacks a position because somebody has deleted it.
+    let is_upgraded_now = group.subscriptions.is_empty() && group.has_had_members();
     let mut subscriptions = group.subscriptions.clone();
     add_new_names(&mut subscriptions, group, &subscribed, &with_offsets, context);
     let retention = groups.options.retention_of(name);
@@ -66,7 +75,12 @@ pub(crate) fn follow_subscriptions(groups: &mut Groups, context: &GroupContext<'
         groups.write_subscription(name, topic_name, Some(subscription));
     }
     forget_unneeded_starts(groups, context, name);
-    ask_for_log_ranges(groups, context, name, &subscribed);
+    let mut read = subscribed;
+    if is_upgraded_now {
+        let committed = with_offsets.iter().filter_map(|topic| context.topics.name_of(*topic));
+        read.extend(committed.map(str::to_owned));
+    }
+    ask_for_log_ranges(groups, context, name, &read);
 }
 
 /// Does the same for the groups that an upgrade or the time may have left outdated. A stopped group
@@ -86,7 +100,7 @@ pub(crate) fn follow_all_subscriptions(groups: &mut Groups, context: &GroupConte
 
 /// Stores the log ends that [`follow_subscriptions`] has asked for.
 pub(crate) fn note_log_ranges(groups: &mut Groups, name: &Name, ranges: &LogRanges) {
-    let Some(group) = groups.table.get(name).filter(|group| !group.is_empty()) else { return };
+    let Some(group) = groups.table.get(name) else { return };
     let topics: BTreeSet<TopicId> = group.subscriptions.values().map(|it| it.topic).collect();
     for (topic_partition, range) in ranges {
         if topics.contains(&topic_partition.topic) {
@@ -219,10 +233,10 @@ fn ask_for_log_ranges(
     groups: &mut Groups,
     context: &GroupContext<'_>,
     name: &Name,
-    subscribed: &BTreeSet<String>,
+    read: &BTreeSet<String>,
 ) {
     let Some(group) = groups.table.get(name) else { return };
-    let subscriptions = subscribed.iter().filter_map(|name| group.subscriptions.get(name.as_str()));
+    let subscriptions = read.iter().filter_map(|name| group.subscriptions.get(name.as_str()));
     let existing = subscriptions.filter(|it| context.topics.name_of(it.topic).is_some());
     let partitions = existing.flat_map(|it| partitions_of(it.topic, 0, it.partitions));
     let wanted: Vec<_> = partitions.filter(|it| lacks_position(group, *it)).collect();

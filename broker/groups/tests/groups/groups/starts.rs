@@ -291,6 +291,10 @@ impl Reader {
         self.tester.describe().unwrap().offsets.iter().map(|it| it.partition).collect()
     }
 
+    fn tick(&mut self) {
+        self.step(|state, context| state.tick(context, context.now));
+    }
+
     fn pass_days(&mut self, days: u64) {
         self.tester.now += days * DAY_MS;
         self.step(ShardState::clean);
@@ -627,6 +631,73 @@ fn nothing_new_is_stored_before_the_upgrade() {
         reader.produce(100);
         assert_eq!(reader.start(), [0, 0], "the running group has got its start");
     });
+}
+
+/// A running group with a commit in the first partition. The third one has older records.
+fn group_before_the_upgrade(is_classic: bool) -> Reader {
+    let mut reader = Reader::new(is_classic);
+    reader.has_safe_defaults = false;
+    reader.create(&[0, 0, 50]);
+    reader.start();
+    reader.commit(0, 0);
+    reader
+}
+
+#[test]
+fn existing_group_gets_its_starts_at_the_upgrade() {
+    let upgrades: [fn(&mut Reader); 4] = [
+        |reader| {
+            reader.stop();
+            reader.has_safe_defaults = true;
+            reader.tick();
+        },
+        |reader| {
+            reader.stop();
+            reader.tester.reload();
+            reader.has_safe_defaults = true;
+            reader.tick();
+        },
+        |reader| {
+            reader.has_safe_defaults = true;
+            reader.stop();
+        },
+        |reader| {
+            reader.has_safe_defaults = true;
+            reader.tick();
+            // These records would count as older if the group got its starts only when it stops.
+            reader.produce(1);
+            reader.stop();
+        },
+    ];
+    for (case, upgrade) in upgrades.into_iter().enumerate() {
+        for is_classic in [true, false] {
+            let mut reader = group_before_the_upgrade(is_classic);
+            upgrade(&mut reader);
+            reader.produce(100);
+            reader.tester.reload();
+            assert_eq!(reader.listed_in_full(), [0, 0, NONE], "{case} {is_classic}");
+            assert_eq!(reader.start(), [0, 0, NONE], "{case} {is_classic}");
+            reader.delete_below(2, 50);
+            assert_eq!(reader.offsets(), [0, 0, 50], "{case} {is_classic}");
+        }
+    }
+}
+
+#[test]
+fn start_that_is_deleted_after_the_upgrade_stays_deleted() {
+    for is_classic in [true, false] {
+        let mut reader = group_before_the_upgrade(is_classic);
+        reader.stop();
+        reader.has_safe_defaults = true;
+        reader.tick();
+        assert_eq!(reader.listed_in_full(), [0, 0, NONE]);
+        let partitions = vec![reader.partition(1)];
+        reader.ask(Request::DeleteOffsets(DeleteOffsets { group: "g".to_owned(), partitions }));
+        reader.tester.reload();
+        reader.pass_days(1);
+        reader.produce(100);
+        assert_eq!(reader.start(), [0, NONE, NONE]);
+    }
 }
 
 totals!(starts, unprovable, below_log_start);
