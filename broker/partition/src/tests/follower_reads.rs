@@ -111,6 +111,17 @@ fn leader_logs_the_first_consumer_that_is_ahead() {
 }
 
 #[test]
+fn read_at_the_highest_offset_reports_no_loss() {
+    let (leader, _follower) = committed(2);
+    let log = CapturedLog::of_thread();
+    let lines = || log.text().matches("a consumer is ahead of this log").count();
+    assert_eq!(read(&leader, &request(i64::MAX)), Err(ErrorCode::OffsetOutOfRange));
+    assert_eq!(lines(), 0);
+    read(&leader, &request(3)).unwrap_err();
+    assert_eq!(lines(), 1, "the one warning is left for a real consumer");
+}
+
+#[test]
 fn read_that_outlasts_the_leadership_reports_no_loss() {
     let (former, successor) = committed(2);
     let damage = ReadError::Corrupt {

@@ -39,6 +39,10 @@ use crate::error::PartitionError;
 /// A restart changes the leaders of thousands of partitions, so one line stands for all of them.
 const LATE_READS_LOG_INTERVAL: Duration = Duration::from_mins(1);
 
+/// No record has this offset, so it is no consumer's position. `backup create` reads there to learn
+/// whether it has the right to read.
+const PROBE_OFFSET: Offset = Offset::new(i64::MAX);
+
 /// Maximum number of hits in one result.
 const HITS_MAX: usize = 10_000;
 
@@ -242,7 +246,9 @@ impl Partition {
     fn log_reader_ahead(&self, request: &ReadRequest, error: &PartitionError) {
         let is_ahead = match error {
             PartitionError::Truncated { .. } => true,
-            PartitionError::OutOfRange { .. } => request.offset > self.reader.log_end(),
+            PartitionError::OutOfRange { .. } => {
+                request.offset > self.reader.log_end() && request.offset != PROBE_OFFSET
+            }
             _ => false,
         };
         if is_ahead && request.from != ReadFrom::AnyReplica && self.repair_state.note_reader_ahead()
