@@ -41,7 +41,8 @@ pub(crate) struct ConsumeArgs {
     pub(super) from: StartFrom,
 
     /// Where to stop, written as for --from; the record at this position is not printed. Times
-    /// select exactly the records whose timestamps lie between them
+    /// select exactly the records whose timestamps lie between them, but a group stops at the first
+    /// newer record of each partition
     #[arg(long, value_name = "POSITION", conflicts_with = "follow", allow_hyphen_values = true)]
     pub(super) until: Option<EndBefore>,
 
