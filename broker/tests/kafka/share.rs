@@ -269,6 +269,22 @@ async fn first_join_continues_where_a_group_has_stopped() {
 }
 
 #[tokio::test]
+async fn first_join_does_not_begin_below_the_log_start() {
+    let fixture = start().await;
+    let client = fixture.client();
+    let admin = client.admin();
+    within(admin.delete_group("q")).await.unwrap();
+    let offsets = [CommitOffset::new("t", 0, Offset::new(1))];
+    within(admin.commit_group_offsets("old", offsets)).await.unwrap();
+    within(admin.delete_records("t", 0, Offset::new(3))).await.unwrap();
+    let mut member = Member::new(&fixture, "new", "1").await;
+    assert_eq!(member.heartbeat(MemberEpoch::JOIN).await.error_code, ErrorCode::NONE);
+    // A lower start would count the deleted records as lost jobs.
+    assert_eq!(within(admin.group_offsets("new")).await.unwrap()[0].offset, Offset::new(3));
+    assert_eq!(member.acquire(1, &[]).await, [(3, 3, 1)]);
+}
+
+#[tokio::test]
 async fn added_topic_begins_at_the_end_beside_another_group() {
     let fixture = start().await;
     let mut member = Member::new(&fixture, "new", "1").await;

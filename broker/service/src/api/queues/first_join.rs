@@ -93,8 +93,13 @@ async fn starts_in_read_topics(
     let leaders = services.groups.leader_offsets();
     let asked = read.keys().copied().collect();
     let ends = leaders.in_epochs_of(&image, asked, isolation, context.timeout / 2).await;
+    let mut unfinished: Vec<_> = read.keys().copied().collect();
+    unfinished.retain(|partition| read.get(partition) < ends.get(partition));
+    let ranges = leaders.log_ranges(services.metadata.clone(), unfinished).await;
     let item = |(partition, position): (TopicPartition, Offset)| {
         let no_end = || not_ready(group, "a leader of its topics does not answer");
+        // Records that were deleted before the queue existed must not count as its lost jobs.
+        let position = ranges.get(&partition).map_or(position, |it| it.log_start.max(position));
         let offset = position.min(*ends.get(&partition).ok_or_else(no_end)?);
         let leader_epoch = LeaderEpoch::UNCHECKED;
         Ok(CommitItem { partition, offset, leader_epoch, metadata: String::new() })
