@@ -1,3 +1,4 @@
+mod golden;
 mod support;
 mod values;
 

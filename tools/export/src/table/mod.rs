@@ -25,7 +25,7 @@ mod pointer;
 mod snapshot;
 mod tables;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod version;
 
 pub use catalog::CatalogOptions;

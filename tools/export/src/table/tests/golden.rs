@@ -8,24 +8,28 @@ use std::sync::Arc;
 use iceberg::spec::Operation;
 use thalweg_tiering::SimStore;
 
-use super::fixture::NAME;
 use crate::columns::Columns;
 use crate::positions::Positions;
 use crate::rows::stored_rows;
-use crate::table::{Commit, DATA_FOLDER, METADATA_FOLDER, Tables};
+use crate::table::{Commit, DATA_FOLDER, METADATA_FOLDER, Table, Tables};
 
-#[tokio::test]
-async fn golden_table_is_read_and_continued() {
+/// Copies a folder of `tests/golden` into a simulated store, and opens it as the table of a topic.
+pub(crate) async fn open_golden(source: &str, topic: &str) -> Table {
     let store = SimStore::new(0);
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/table");
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(source);
     for folder in [DATA_FOLDER, METADATA_FOLDER] {
         for entry in golden.join(folder).read_dir().unwrap().map(Result::unwrap) {
-            let key = format!("{NAME}/{folder}/{}", entry.file_name().display());
+            let key = format!("{topic}/{folder}/{}", entry.file_name().display());
             store.set_object(&key, Some(std::fs::read(entry.path()).unwrap().into()));
         }
     }
     let tables = Tables::on(Arc::new(store), "file:///tmp/tables");
-    let mut table = tables.open_to_write(NAME).await.unwrap().unwrap();
+    tables.open_to_write(topic).await.unwrap().unwrap()
+}
+
+#[tokio::test]
+async fn golden_table_is_read_and_continued() {
+    let mut table = open_golden("table", "orders").await;
     assert_eq!(table.version(), 3);
     let columns = Columns::of_table(table.metadata()).unwrap();
     assert_eq!(columns.schema().as_struct(), Columns::new().schema().as_struct());

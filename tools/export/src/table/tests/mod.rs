@@ -2,7 +2,7 @@
 
 mod fixture;
 mod foreign;
-mod golden;
+pub(crate) mod golden;
 mod mock_catalog;
 mod own;
 mod places;
