@@ -52,6 +52,7 @@ CENTURY_MS = 100 * 365 * 24 * 3600 * 1000
 DUE_AT = 4_733_510_400_000
 DUE_AT_TEXT = "2120-01-01T00:00:00Z"
 OUTDATED = "an outdated value"
+ERASED_LATE = "a value whose erasure stays open"
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 
 
@@ -105,12 +106,21 @@ class Queue:
 
 
 @dataclass
+class Unread:
+    """The records that a group must get in the partitions in which it has no commit."""
+
+    topic: str
+    records: list[Record]
+
+
+@dataclass
 class Contents:
     """What a cluster must have; tools/tests/cluster/recordings/expected.rs reads this."""
 
     topics: dict[str, Topic] = field(default_factory=dict)
     trash: dict[str, Topic] = field(default_factory=dict)
     groups: dict[str, list[dict[str, object]]] = field(default_factory=dict)
+    unread: dict[str, Unread] = field(default_factory=dict)
     queues: dict[str, Queue] = field(default_factory=dict)
     passwords: dict[str, str] = field(default_factory=dict)
     acls: list[dict[str, str]] = field(default_factory=list)
@@ -215,8 +225,8 @@ class Brokers:
             if not (process.stdout and process.stdout.readline()):
                 sys.exit(f"a broker did not start; see the logs in {self.folder}")
 
-    def stop(self) -> None:
-        while self.processes:
+    def stop(self, keep: int = 0) -> None:
+        while len(self.processes) > keep:
             self.processes[-1].send_signal(signal.SIGTERM)
             if self.processes[-1].wait(TIMEOUT_S) != 0:
                 sys.exit(f"a broker did not stop cleanly; see the logs in {self.folder}")
@@ -228,7 +238,7 @@ class Brokers:
         while self.processes:
             self.processes.pop().wait()
 
-    def run(self, *words: str, stdin: str = "", tail: Sequence[str] = ()) -> str:
+    def run(self, *words: str, stdin: str = "", tail: Sequence[str] = (), code: int = 0) -> str:
         command = [str(self.release.binary), *words]
         command += ["--broker", self.addresses, "--timeout", f"{TIMEOUT_S}s"]
         if self.is_secured:
@@ -236,8 +246,9 @@ class Brokers:
         ran = subprocess.run(
             [*command, *tail], input=stdin, env=self.environment, text=True, capture_output=True
         )
-        if ran.returncode != 0:
-            sys.exit(f"`thalweg {' '.join(words)}` failed in {self.folder}: {ran.stderr}")
+        if ran.returncode != code:
+            ended = f"`thalweg {' '.join(words)}` ended with {ran.returncode} in {self.folder}"
+            sys.exit(f"{ended}: {ran.stdout}{ran.stderr}")
         return ran.stdout
 
     def json(self, *words: str, stdin: str = "") -> Any:
@@ -275,6 +286,7 @@ class Recorder:
         self.timestamp = FIRST_TIMESTAMP
         self.metadata_version = 0
         self.producer: Any = None
+        self.open_erasure: str | None = None
 
     def create(self, name: str, partitions: int = 1, more: dict[str, str] | None = None) -> None:
         settings = {"retention.ms": "-1"} | (more or {})
@@ -331,6 +343,10 @@ class Recorder:
             self.fill_tiered()
         if self.since("0.5.0"):
             self.fill_trash()
+        if self.since("0.7.0"):
+            self.fill_erased()
+            self.fill_starts()
+            self.fill_joined_queue()
         # Release 0.1.0 does not report its version.
         self.metadata_version = self.brokers.json("cluster", "status").get("metadata_version", 3)
 
@@ -539,6 +555,100 @@ class Recorder:
         self.run("trash", "restore", "restored")
         self.contents.trash["trashed"] = self.contents.topics.pop("trashed")
 
+    def fill_erased(self) -> None:
+        self.create("customers", 1, {"segment.bytes": "1024"})
+        for codec in CODECS:
+            records = self.numbered("customers", 3, padding=60)
+            self.publish("customers", records, "--compression", codec)
+        self.publish("customers", [Record("late", ERASED_LATE)], "--compression", "none")
+        self.publish("customers", self.numbered("customers", 1))
+        # These are a part of a batch in each codec, a whole batch, and the end of the log.
+        self.erase("customers", [1, 3, 8, 10, 14])
+        self.erase("customers", [0, 2, 16])
+        # One transaction was committed, and the other was aborted.
+        self.transact()
+        self.erase("payments", [0, 2])
+        # Only the store has the first record, and the disks have the second.
+        self.publish("history", self.numbered("history", 2))
+        until("the catalog lists all records", self.is_history_stored)
+        self.erase("history", [0, 15])
+
+        settings = {"cleanup.policy": "compact", "delete.retention.ms": str(CENTURY_MS)}
+        self.create("profiles", 1, settings)
+        self.publish("profiles", self.numbered("profiles", 3))
+        self.run("erase", "profiles", "--key", "key-1", "--yes", "--accept", "large-share")
+        profiles = self.contents.topics["profiles"]
+        del profiles.records[1]
+        profiles.records.append(Record("key-1", None, offset=3))
+        profiles.ends = [4]
+
+    def erase(self, name: str, offsets: list[int], *more: str, code: int = 0) -> Any:
+        """Erases records of partition 0, and returns the report."""
+        words = ["erase", name, *(f"0/{offset}" for offset in offsets), *more]
+        report = self.run(*words, "--yes", "--accept", "large-share", "--output", "json", code=code)
+        topic = self.contents.topics[name]
+        topic.records = [it for it in topic.records if it.partition or it.offset not in offsets]
+        return json.loads(report)
+
+    def leave_erasure_open(self) -> None:
+        """Stops the last broker of a cluster, and orders an erasure that waits for it."""
+        if not self.since("0.7.0") or len(self.brokers.ports) == 1:
+            return
+        self.brokers.stop(keep=2)
+        report = self.erase("customers", [15], "--wait", "5s", code=1)
+        states = [partition["state"] for partition in report["topics"][0]["partitions"]]
+        if states != ["ordered"] or not self.brokers.logs_contain(ERASED_LATE):
+            sys.exit(f"the brokers in {self.brokers.folder} have no open order: {report}")
+        self.open_erasure = ERASED_LATE
+
+    def await_erasure(self) -> None:
+        if self.open_erasure:
+            self.erase("customers", [15])
+            self.open_erasure = None
+
+    def fill_starts(self) -> None:
+        """A group commits in one partition. The second is empty, and the third is added later."""
+        self.create("returns", 2)
+        self.publish("returns", self.numbered("returns", 1))
+        settings = {"group.id": "refunds", "enable.auto.commit": "false"}
+        settings["auto.offset.reset"] = "earliest"
+        consumer = kafka.Consumer(self.brokers.kafka_settings() | settings)
+        consumer.subscribe(["returns"])
+        if consumer.poll(TIMEOUT_S) is None:
+            sys.exit("group refunds got no record")
+        consumer.commit(offsets=[kafka.TopicPartition("returns", 0, 1)], asynchronous=False)
+        consumer.close()
+        self.commit("refunds", "returns", 0, 1)
+        self.run("group", "alter", "refunds", "--config", "consumer.offset.out.of.range=error")
+        self.run("topic", "alter", "returns", "--partitions", "3", "--yes")
+        topic = self.contents.topics["returns"]
+        topic.ends.append(0)
+        for partition in [1, 2]:
+            self.publish("returns", self.numbered("returns", 2), partition=partition)
+        self.contents.unread["refunds"] = Unread("returns", topic.records[1:])
+
+    def fill_joined_queue(self) -> None:
+        """A share consumer creates a queue, whose settings the broker chooses."""
+        self.create("prints")
+        self.publish("prints", [Record("ann", "accept")])
+        consumer = kafka.ShareConsumer(self.brokers.kafka_settings() | {"group.id": "printers"})
+        consumer.subscribe(["prints"])
+        until("the share consumer has a job", lambda: consumer.poll(1))
+        consumer.commit_sync()
+        consumer.close()
+        self.contents.topics["dlq.printers"] = Topic({}, [0])
+        self.publish("prints", [Record("bob", "ready")])
+        altered = {"errors.deadletterqueue.enable": "false"}
+        self.run("queue", "alter", "printers", *options("--config", altered))
+        chosen = {
+            "share.auto.created": "true",
+            "share.auto.offset.reset": "earliest_unless_read",
+            "share.isolation.level": "read_committed",
+            "errors.deadletterqueue.topic.name": "dlq.printers",
+            "errors.deadletterqueue.copy.record.enable": "true",
+        }
+        self.contents.queues["printers"] = Queue("prints", chosen | altered, [Job(1, "ready")])
+
     def force_snapshot(self) -> None:
         """Writes long settings, until each broker replaces its metadata log by a snapshot."""
         self.create("padded")
@@ -627,9 +737,14 @@ class Recorder:
     def back_up(self) -> None:
         if not self.brokers.release.since("0.2.0"):
             return
-        self.run("backup", "create", str(self.brokers.root / "backup"))
         self.backup = copy.deepcopy(self.contents)
         self.backup.trash = {}
+        # A backup stores the starts as commits, once the coordinator has looked at the partitions.
+        for group, unread in self.backup.unread.items():
+            for partition in sorted({record.partition for record in unread.records}):
+                start = {"topic": unread.topic, "partition": partition, "committed": 0}
+                self.backup.groups[group].append(start | {"metadata": ""})
+        until("the backup has the starts of the groups", self.update_backup)
         for topic in self.backup.topics.values():
             topic.is_mirror = False
         for queue in self.backup.queues.values():
@@ -641,6 +756,15 @@ class Recorder:
                 for job in queue.jobs:
                     job.attempt = 1
 
+    def update_backup(self) -> bool:
+        """Returns whether the backup has an offset in each partition with unread records."""
+        folder = self.brokers.root / "backup"
+        self.run("backup", "create", str(folder))
+        groups = json.loads((folder / "manifest.json").read_text())["backup"]["groups"]
+        stored = {(group["name"], it["partition"]) for group in groups for it in group["offsets"]}
+        unread = self.contents.unread.items()
+        return stored >= {(name, record.partition) for name, it in unread for record in it.records}
+
     def store(self) -> Contents | None:
         if not self.since("0.3.0"):
             return None
@@ -648,6 +772,8 @@ class Recorder:
         return Contents({"history": self.contents.topics["history"]}, schemas=schemas)
 
     def archive(self, name: str) -> None:
+        if self.brokers.release.since("0.7.0") and not self.brokers.files("*/*.zonemap"):
+            sys.exit(f"the brokers in {self.brokers.folder} have written no zone map")
         store = self.store()
         expected = {
             "recorded_at": int(time.time()),
@@ -655,6 +781,7 @@ class Recorder:
             "ports": self.brokers.ports,
             "data_folders": self.brokers.data,
             "is_secured": self.brokers.is_secured,
+            "open_erasure": self.open_erasure,
             "data": asdict(self.contents),
             "backup": self.backup and asdict(self.backup),
             "store": store and asdict(store),
@@ -679,11 +806,13 @@ def record(release: Release, brokers: Brokers, name: str) -> None:
     is_upgraded = brokers.release != release
     if not is_upgraded:
         recorder.back_up()
+        recorder.leave_erasure_open()
     brokers.stop()
     if not is_upgraded:
         recorder.archive(f"{name}-stopped")
     brokers.release = release
     brokers.start()
+    recorder.await_erasure()
     recorder.force_snapshot()
     recorder.append()
     recorder.back_up()

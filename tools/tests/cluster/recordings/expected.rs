@@ -19,6 +19,8 @@ pub struct Expected {
     pub data_folders: Vec<Vec<String>>,
     /// Whether the brokers have demanded logins.
     pub is_secured: bool,
+    /// The value of a record whose erasure is ordered, but which one broker still has.
+    pub open_erasure: Option<String>,
     pub data: Contents,
     /// The result of a restore, if the release has backups.
     pub backup: Option<Contents>,
@@ -33,6 +35,9 @@ pub struct Contents {
     /// These topics expire ten minutes after the recording.
     pub trash: BTreeMap<String, StoredTopic>,
     pub groups: BTreeMap<String, Vec<StoredOffset>>,
+    /// By the name of the group.
+    #[serde(default)]
+    pub unread: BTreeMap<String, UnreadRecords>,
     pub queues: BTreeMap<String, StoredQueue>,
     /// The password of each user.
     pub passwords: BTreeMap<String, String>,
@@ -57,7 +62,7 @@ pub struct StoredTopic {
 pub struct StoredRecord {
     pub partition: i32,
     pub offset: i64,
-    /// `None` for a dead letter, whose time and further headers the broker has chosen.
+    /// `None` if Thalweg has chosen the time and further headers, as for a dead letter.
     pub timestamp: Option<i64>,
     pub key: Option<String>,
     pub value: Option<String>,
@@ -74,6 +79,13 @@ pub struct StoredOffset {
     pub partition: i32,
     pub committed: Option<i64>,
     pub metadata: String,
+}
+
+/// The records that a group must get in the partitions in which it has no commit.
+#[derive(Clone, Debug, Deserialize)]
+pub struct UnreadRecords {
+    pub topic: String,
+    pub records: Vec<StoredRecord>,
 }
 
 #[derive(Clone, Debug, Deserialize)]

@@ -12,6 +12,7 @@ use super::expected::{Contents, StoredRecord};
 use super::jobs;
 use super::session::Session;
 use super::{ReadyBrokers, Recording};
+use crate::marks::traces_below;
 
 const TEN_YEARS_S: i64 = 10 * 365 * 24 * 3600;
 
@@ -135,6 +136,7 @@ fn open(name: &str) {
     attach_store(&recording, &[]);
     restore_backup(&recording, &[]);
     let running = recording.start();
+    await_erasure(&recording);
     running.session.assert_stored(&recording.expected.data);
     raise_and_stop(running, recording.expected.metadata_version);
     compare_and_use(&recording.start().session, &recording.expected.data);
@@ -158,6 +160,17 @@ fn restore_backup(recording: &Recording, variables: &[(&str, String)]) {
     compare_and_use(&recording.start_other("restored", variables).session, &contents);
 }
 
+/// The brokers continue an open order without a command.
+fn await_erasure(recording: &Recording) {
+    let Some(value) = &recording.expected.open_erasure else { return };
+    until_blocking("no broker has the erased record", || {
+        let folders = recording.expected.data_folders.iter().flatten();
+        let files: Vec<_> =
+            folders.flat_map(|folder| traces_below(&recording.path(folder), value)).collect();
+        files.is_empty().then_some(()).ok_or(files)
+    });
+}
+
 fn raise_and_stop(mut running: ReadyBrokers, recorded_version: u16) {
     if recorded_version < METADATA_VERSION {
         running.session.retry(&["cluster", "upgrade"]);
@@ -171,11 +184,15 @@ fn raise_and_stop(mut running: ReadyBrokers, recorded_version: u16) {
     }
 }
 
-/// Compares everything, searches by the key index, finishes the jobs, and writes one more record.
+/// Compares everything, searches, lets groups and queues finish, and writes one more record.
 fn compare_and_use(session: &Session, contents: &Contents) {
     session.assert_stored(contents);
-    let indexed = &contents.topics["large"].records[42..=42];
-    session.assert_records(&["find", "large", "--key", indexed[0].key.as_ref().unwrap()], indexed);
+    search(session, contents);
+    for (group, unread) in &contents.unread {
+        // A group without its starts would skip these records.
+        let args = ["consume", &unread.topic, "--group", group, "--from", "end"];
+        session.assert_records(&args, &unread.records);
+    }
     for (name, queue) in &contents.queues {
         jobs::finish(session, name, queue);
     }
@@ -191,6 +208,20 @@ fn compare_and_use(session: &Session, contents: &Contents) {
     events.records.push(record);
     events.ends[0] += 1;
     session.assert_topic("events", &events);
+}
+
+/// Uses the key index and the zone map of a segment, and the times of the objects in the store.
+fn search(session: &Session, contents: &Contents) {
+    let indexed = &contents.topics["large"].records[42..=42];
+    session.assert_records(&["find", "large", "--key", indexed[0].key.as_ref().unwrap()], indexed);
+    for name in ["large", "history"] {
+        let Some(topic) = contents.topics.get(name) else { continue };
+        let time = |index: usize| format!("@{}", topic.records[index].timestamp.unwrap());
+        let (from, until) = (time(3), time(8));
+        let args = ["find", name, "--contains", name, "--from", &from, "--until", &until];
+        let newest_first: Vec<_> = topic.records[3..8].iter().rev().cloned().collect();
+        session.assert_records(&args, &newest_first);
+    }
 }
 
 #[expect(clippy::disallowed_methods, reason = "the shift is relative to the broker's wall clock")]
