@@ -239,6 +239,10 @@ impl Group {
             owners.extend(self.classic_owners(topics));
             owners.extend(self.owners.iter().map(|(id, owner)| (*id, Name::clone(&owner.member))));
         }
+        // A stopped group stores its starts in added partitions only when it returns.
+        let starts = next_starts(self, topics).into_iter();
+        let from_first = starts.filter(|(_, start)| !start.has_older_records).map(|(key, _)| key);
+        let unread = self.unread_partitions().filter(|it| !topics.is_mirror(it.topic));
         GroupReaders {
             members,
             owners,
@@ -246,7 +250,7 @@ impl Group {
             direct_time: self.direct_time(wall),
             unused_since: self.unused_since(wall),
             was_loaded: self.figures.was_loaded,
-            unread: self.unread_partitions().filter(|it| !topics.is_mirror(it.topic)).collect(),
+            unread: unread.chain(from_first).collect(),
         }
     }
 

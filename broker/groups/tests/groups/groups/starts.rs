@@ -601,6 +601,20 @@ fn tools_see_a_topic_that_has_replaced_another() {
     });
 }
 
+/// Lags and backups rely on this list, whatever the times of the records are.
+#[test]
+fn partition_added_during_a_stop_counts_as_unread() {
+    in_both_protocols(|mut reader| {
+        reader.create(&[50]);
+        reader.start();
+        reader.commit(0, 50);
+        reader.stop();
+        reader.grow(&[100]);
+        let unread = reader.tester.describe().unwrap().readers.unread;
+        assert_eq!(Vec::from_iter(unread), [reader.partition(1)]);
+    });
+}
+
 #[test]
 fn tools_see_no_start_of_a_group_that_never_had_members() {
     let mut reader = Reader::new(true);
