@@ -525,13 +525,13 @@ impl Member<'_> {
 fn way_past(record: &ConsumedRecord, group: &str) -> [String; 2] {
     let ConsumedRecord { topic, partition, offset, .. } = record;
     let group = values::shell_word(group);
-    let next = offset.next();
+    let start = offset.next();
     [
         format!(
             "the group stays before that record; `thalweg consume {topic} --partition {partition} --from {offset} --count 1 --format json` shows it"
         ),
         format!(
-            "while no member runs, `thalweg group reset {group} --topic {topic}:{partition} --to-offset {next} --execute` skips only that record"
+            "while no member runs, `thalweg group reset {group} --topic {topic}:{partition} --to-offset {start} --execute` skips only that record"
         ),
     ]
 }

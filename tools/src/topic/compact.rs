@@ -83,7 +83,7 @@ impl CompactionRow {
     }
 
     /// The reason why the last run has left work undone.
-    fn obstacle(&self) -> Option<&str> {
+    fn blocker(&self) -> Option<&str> {
         self.failure.as_deref().or(self.hold.as_deref())
     }
 }
@@ -188,10 +188,10 @@ impl CompactArgs {
 /// A hold is no fault, so it fails only a command that has waited for a complete run.
 fn check_complete(rows: &[CompactionRow], awaits_runs: bool) -> Result<(), Failure> {
     let counted = rows.iter().filter(|row| awaits_runs || row.failure.is_some());
-    let failed: Vec<_> = counted.filter_map(|row| Some((row.partition, row.obstacle()?))).collect();
-    let Some((partition, obstacle)) = failed.first() else { return Ok(()) };
+    let failed: Vec<_> = counted.filter_map(|row| Some((row.partition, row.blocker()?))).collect();
+    let Some((partition, blocker)) = failed.first() else { return Ok(()) };
     Err(Failure::failed(format!(
-        "{} of {} partitions were not compacted completely; partition {partition}: {obstacle}",
+        "{} of {} partitions were not compacted completely; partition {partition}: {blocker}",
         failed.len(),
         rows.len()
     )))

@@ -179,10 +179,10 @@ impl ClusterSettings {
                  new topics. If that is a mistake, correct the configuration and restart. To confirm \
                  the change, which deletes those records, run `thalweg cluster set --reset {options}`, \
                  or kafka-configs with `--entity-type brokers --entity-default --alter \
-                 --delete-config {in_kafka}`",
+                 --delete-config {setting}`",
                 held.join(", and "),
                 options = names.join(" --reset "),
-                in_kafka = in_kafka.join(",")
+                setting = in_kafka.join(",")
             )
         })
     }

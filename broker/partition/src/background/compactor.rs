@@ -413,7 +413,7 @@ impl Worker {
             });
         };
         let is_held = first_held < request.high_watermark;
-        let hold = is_held.then(|| hindering_hold(partition, &request, first_held)).flatten();
+        let hold = is_held.then(|| blocking_hold(partition, &request, first_held)).flatten();
         self.note(topic_partition, |log| log.hold = hold);
         let high_watermark = request.high_watermark.min(first_held);
         let mut request =
@@ -532,8 +532,8 @@ impl Worker {
 }
 
 /// The hold from `first_held` on, if a requested run would do more without it. Jobs in the active
-/// segment, or in segments that are compacted already, hinder nothing.
-fn hindering_hold(
+/// segment, or in segments that are compacted already, block nothing.
+fn blocking_hold(
     partition: &Partition,
     request: &CompactionRequest,
     first_held: Offset,

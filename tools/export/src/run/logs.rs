@@ -33,11 +33,11 @@ pub(super) async fn ranges_for_table(
     positions: &Positions,
 ) -> Result<Vec<PartitionRange>, Failure> {
     let id = topic.id.to_string();
-    let is_doubtful = |ranges: &Vec<PartitionRange>| {
+    let is_too_low = |ranges: &Vec<PartitionRange>| {
         let ends = high_watermarks(ranges);
         id == positions.topic_id && ends_early(&topic.name, &id, positions, &ends).is_some()
     };
-    ask_again_if(is_doubtful, || partition_ranges(client, topic, StartAt::Earliest)).await
+    ask_again_if(is_too_low, || partition_ranges(client, topic, StartAt::Earliest)).await
 }
 
 pub(crate) fn high_watermarks(ranges: &[PartitionRange]) -> BTreeMap<i32, i64> {
@@ -46,11 +46,11 @@ pub(crate) fn high_watermarks(ranges: &[PartitionRange]) -> BTreeMap<i32, i64> {
 
 /// Repeats a question once, when no former leader can give the same answer any more.
 async fn ask_again_if<T, F: Future<Output = Result<T, Failure>>>(
-    is_doubtful: impl FnOnce(&T) -> bool,
+    is_too_low: impl FnOnce(&T) -> bool,
     mut ask: impl FnMut() -> F,
 ) -> Result<T, Failure> {
     let answer = ask().await?;
-    if !is_doubtful(&answer) {
+    if !is_too_low(&answer) {
         return Ok(answer);
     }
     sleep(FORMER_LEADER_PAUSE).await;

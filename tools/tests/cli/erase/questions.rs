@@ -1,6 +1,5 @@
 //! The questions on a terminal.
 
-
 use super::ErasureSite;
 use crate::cli::screen::terminal::Terminal;
 

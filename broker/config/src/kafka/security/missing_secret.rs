@@ -29,11 +29,12 @@ pub(crate) fn missing_secret(
                 .to_owned()
         },
         |mechanism| {
+            let option = format!("--mechanism {mechanism}");
             format!(
                 "Write a password for the user admin to another file, and set {password} to its \
                  path. Then start the broker, and add each user, even those of a JAAS \
                  configuration: `thalweg user add NAME --new-password-file FILE --read TOPIC \
-                 --write TOPIC --user admin --mechanism {mechanism}`"
+                 --write TOPIC --user admin {option}`"
             )
         },
     );
