@@ -32,13 +32,13 @@ fn killed_broker_of_the_first_release_opens() {
 #[test]
 #[ignore = "slow: starts brokers for each release"]
 fn brokers_of_each_release_open_whole() {
-    open_each("-broker-", 12);
+    open_each("-broker-", 14);
 }
 
 #[test]
 #[ignore = "slow: starts clusters for each release"]
 fn clusters_of_each_release_open_whole() {
-    open_each("-cluster-", 14);
+    open_each("-cluster-", 17);
 }
 
 /// A single broker would distrust such a clock, and expire nothing. Three brokers confirm it.
@@ -51,15 +51,17 @@ fn recordings_open_ten_years_later() {
     let mut variables = Vec::from(shim.variables());
     variables.extend(EXPIRY_INTERVALS.map(|name| (name, "100ms".to_owned())));
     let _turn = Turn::take();
-    let recording = Recording::unpack("0.6.0-cluster-killed");
-    attach_store(&recording, &variables);
-    restore_backup(&recording, &variables);
-    let running = recording.start_with(&variables);
-    assert!(!recording.expected.data.trash.is_empty());
-    until_blocking("the trash has expired", || {
-        running.session.json::<Vec<Value>>(&["trash", "list"]).is_empty()
-    });
-    compare_and_use(&running.session, &recording.expected.data);
+    for name in ["0.6.0-cluster-killed", "0.7.0-cluster-killed"] {
+        let recording = Recording::unpack(name);
+        attach_store(&recording, &variables);
+        restore_backup(&recording, &variables);
+        let running = recording.start_with(&variables);
+        assert!(!recording.expected.data.trash.is_empty());
+        until_blocking("the trash has expired", || {
+            running.session.json::<Vec<Value>>(&["trash", "list"]).is_empty()
+        });
+        compare_and_use(&running.session, &recording.expected.data);
+    }
 }
 
 /// The trash expires, so the broker runs at the time of the recording.
@@ -79,7 +81,7 @@ fn topics_come_back_from_the_recorded_trash() {
             restored += 1;
         }
     }
-    assert!(restored >= 4, "only {restored} recordings have a trash");
+    assert!(restored >= 6, "only {restored} recordings have a trash");
 }
 
 /// The control of the other tests: each comparison fails if the brokers have something else.
