@@ -151,8 +151,8 @@ async fn new_records_leave_the_reserve_of_full_followers() {
         producer.last_error().is_some_and(|error| error.code() == Some(ErrorCode::StorageFull))
     };
     let steady = client.producer().build().await.unwrap();
-    until("the leader refuses small records", || {
-        drop(steady.try_send(&Record::to("events").value("small")).unwrap());
+    until_async("the leader refuses small records", async || {
+        drop(steady.send(Record::to("events").value("small")).await.unwrap());
         is_refused(&steady)
     })
     .await;
