@@ -134,7 +134,7 @@ impl Producer {
     }
 
     /// Appends a record without waiting. `None` means that the record was not accepted and
-    /// [`Self::send`] would wait.
+    /// [`Self::send`] would wait, so call that next. Only `send` looks a new topic up.
     pub fn try_send(&self, record: &Record<'_>) -> Result<Option<Receipt>, SendError> {
         Ok(self.shared.accumulator.try_append(record)?.ok())
     }
