@@ -152,11 +152,10 @@ async fn producers_start_without_the_controller() {
     let mut cluster = Cluster::start_with_sole_controller(3);
     let client = cluster.client();
     let topic = topic_on(&client, &[2, 3], &[]).await;
-    for number in [2, 3] {
-        until("producer ids are reserved", || cluster.producer_ids(number) >= 2 * 1_000).await;
-        // Without a controller, a replica that has missed the topic would never learn of it.
-        until("the topic is known", || cluster.image(number).topic_named(&topic).is_some()).await;
-    }
+    until("all brokers have producer ids", || cluster.producer_ids(1) >= 3 * 1_000).await;
+    // A replica that still needed the controller would wait for ever. This producer takes no id.
+    let plain = client.producer().idempotence(false).build().await.unwrap();
+    publish(&plain, &topic, 0..1).await;
     cluster.abandon_broker(1);
     let producer = within(client.producer().build()).await.unwrap();
     publish(&producer, &topic, 0..3).await;

@@ -219,7 +219,8 @@ fn search(session: &Session, contents: &Contents) {
     for name in ["large", "history"] {
         let Some(topic) = contents.topics.get(name) else { continue };
         let time = |index: usize| format!("@{}", topic.records[index].timestamp.unwrap());
-        let (from, until) = (time(3), time(8));
+        let from = time(3);
+        let until = time(8);
         let args = ["find", name, "--contains", name, "--from", &from, "--until", &until];
         let newest_first: Vec<_> = topic.records[3..8].iter().rev().cloned().collect();
         session.assert_records(&args, &newest_first);
