@@ -16,7 +16,7 @@ use super::GROWTH_KIB_MAX;
 const CONNECTIONS: u64 = 1_000;
 
 /// More connections than the port accepts at once.
-const HELD: usize = 200;
+const HELD: usize = 700;
 
 /// Creates the input for one connection.
 type Make = fn(&mut Rng) -> Vec<u8>;
