@@ -79,7 +79,7 @@ pub(crate) enum ClusterCommand {
     /// Show how recent the metadata of a stopped broker is, or continue with it alone if a majority
     /// of the voters is lost, or make a new cluster of a backup
     Recover(RecoverArgs),
-    /// List or delete the folders and files that brokers have set aside
+    /// List or delete the files and folders that brokers set aside
     Stray(StrayArgs),
     /// Confirm the clock of a broker that holds back its expiry by age after a jump
     ResumeExpiry(ResumeExpiryArgs),
