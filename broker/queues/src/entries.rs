@@ -94,9 +94,8 @@ pub(crate) enum Holder {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Death {
-    /// The text for the letter: the queue's reason, and after a colon the worker's text, if there
-    /// is one. Saves do not store it.
-    pub(crate) reason: Arc<str>,
+    /// Saves do not store it.
+    pub(crate) reason: Arc<DeathReason>,
     /// The number of the save that stores this state. The letter waits for that save.
     pub(crate) save: u64,
     /// Whether a read has shown that the record is no longer in the log.
@@ -105,10 +104,25 @@ pub(crate) struct Death {
     pub(crate) may_have_letter: bool,
 }
 
-impl Death {
-    /// The reason without the worker's text, which may quote the record.
-    pub(crate) fn own_reason(&self) -> &str {
-        self.reason.split_once(':').map_or(&*self.reason, |(own, _)| own)
+/// The text for a dead letter.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct DeathReason {
+    /// The queue's own words.
+    pub(crate) cause: &'static str,
+    /// The worker's error, which may be empty, and may quote the record.
+    pub(crate) worker_text: String,
+}
+
+impl DeathReason {
+    pub(crate) const fn new(cause: &'static str) -> Self {
+        Self { cause, worker_text: String::new() }
+    }
+
+    pub(crate) fn with_worker_text(&self) -> String {
+        match self.worker_text.as_str() {
+            "" => self.cause.to_owned(),
+            text => format!("{}: {text}", self.cause),
+        }
     }
 }
 

@@ -11,7 +11,7 @@ use thalweg_protocol::native::Wire;
 use thalweg_protocol::{Offset, TimestampMs};
 use thalweg_runtime::Monotonic;
 
-use crate::entries::{Death, EntryState, Holder, JobEntry, Lock};
+use crate::entries::{Death, DeathReason, EntryState, Holder, JobEntry, Lock};
 use crate::history::{DeadLetterHistory, Events};
 use crate::request::Generation;
 
@@ -162,7 +162,7 @@ fn take_entry(reader: &mut Reader, expires: Monotonic) -> Result<Option<JobEntry
             EntryState::Locked(Lock { holder, expires, is_pending: false, is_inherited: true })
         }
         DEAD => {
-            let reason = "rejected, or out of attempts".into();
+            let reason = DeathReason::new("rejected, or out of attempts").into();
             EntryState::Dead(Death { reason, save: 0, is_removed: false, may_have_letter: true })
         }
         CURSOR if hash.is_some() && redriven_after.is_none() => EntryState::Cursor,
@@ -233,7 +233,7 @@ mod tests {
     #[test]
     fn entries_keep_their_bytes() {
         let dead = Death {
-            reason: "rejected, or out of attempts".into(),
+            reason: DeathReason::new("rejected, or out of attempts").into(),
             save: 0,
             is_removed: false,
             may_have_letter: true,

@@ -27,7 +27,7 @@ use thalweg_runtime::Monotonic;
 use super::{QueuePartition, ResponsePart, Ticket};
 use crate::chunk::RecordFacts;
 use crate::context::QueueContext;
-use crate::entries::{ATTEMPTS_MAX, EntryState, JobEntry};
+use crate::entries::{ATTEMPTS_MAX, DeathReason, EntryState, JobEntry};
 use crate::letter::only_record;
 use crate::request::{JobFilter, RequestId};
 
@@ -110,7 +110,7 @@ impl QueuePartition {
                     entry.attempts = (entry.attempts + u16::from(is_unchanged)).min(ATTEMPTS_MAX);
                 });
                 if change.action == JobAction::Skip {
-                    self.give_up(offset, SKIPPED, context);
+                    self.give_up(offset, DeathReason::new(SKIPPED), context);
                 } else {
                     self.finish_unaccepted(offset, context);
                 }

@@ -30,7 +30,9 @@ use thalweg_runtime::Monotonic;
 use super::{LockTerm, QueuePartition, ResponsePart, Ticket};
 use crate::context::QueueContext;
 use crate::delivery::{DeliveryBuilder, Room};
-use crate::entries::{ATTEMPTS_MAX, Death, EntryState, Holder, JobEntry, Lock, offsets_of};
+use crate::entries::{
+    ATTEMPTS_MAX, Death, DeathReason, EntryState, Holder, JobEntry, Lock, offsets_of,
+};
 use crate::request::{
     Acknowledgement, Delivery, Fetch, JobDecision, OffsetRange, QueueError, QueueMemberId, Receipt,
     RequestId,
@@ -59,14 +61,13 @@ impl IdleCall {
 }
 
 /// The end of an attempt that has not finished its record.
-#[derive(Clone, Copy)]
 struct Failure<'a> {
     /// Replaces the back-off.
     delay: Option<Duration>,
     /// Whether the worker has gone without a verdict, so that the record may have crashed it.
     is_crash: bool,
     /// The text for the letter after the last attempt.
-    reason: &'a str,
+    reason: DeathReason,
     /// The text for the list of jobs after an earlier attempt.
     error: &'a str,
 }
@@ -340,11 +341,10 @@ impl QueuePartition {
         renewed: &mut Vec<(Offset, u16)>,
         context: &QueueContext<'_>,
     ) {
-        let because =
-            |what: &str| match reason.split_at(reason.floor_char_boundary(REASON_BYTES_MAX)).0 {
-                "" => what.to_owned(),
-                reason => format!("{what}: {reason}"),
-            };
+        let because = |cause| {
+            let (text, _) = reason.split_at(reason.floor_char_boundary(REASON_BYTES_MAX));
+            DeathReason { cause, worker_text: text.to_owned() }
+        };
         match verdict {
             Verdict::Accept => {
                 self.tally.accepted += 1;
@@ -352,7 +352,7 @@ impl QueuePartition {
             }
             Verdict::Reject => {
                 self.tally.rejected += 1;
-                self.give_up(offset, &because("rejected"), context);
+                self.give_up(offset, because("rejected"), context);
             }
             Verdict::Renew => self.backlog.entries.change(offset, |entry| {
                 if let EntryState::Locked(lock) = &mut entry.state {
@@ -368,7 +368,7 @@ impl QueuePartition {
             _ => {
                 self.tally.released += 1;
                 let error = reason.as_str();
-                let reason = &because("the last attempt has failed");
+                let reason = because("the last attempt has failed");
                 self.fail(
                     offset,
                     Failure { delay: *delay, is_crash: false, reason, error },
@@ -410,7 +410,12 @@ impl QueuePartition {
         });
     }
 
-    pub(super) fn give_up(&mut self, offset: Offset, reason: &str, context: &QueueContext<'_>) {
+    pub(super) fn give_up(
+        &mut self,
+        offset: Offset,
+        reason: DeathReason,
+        context: &QueueContext<'_>,
+    ) {
         if context.settings.dead_letter_topic.is_none() {
             return self.finish_as_dead(offset, context);
         }
@@ -446,7 +451,7 @@ impl QueuePartition {
             self.tally.expired += 1;
             let lock = self.backlog.entries.get(offset).and_then(JobEntry::lock);
             self.tally.timed_out += u64::from(lock.is_some_and(|lock| !lock.is_inherited));
-            let reason = "the lock of the last attempt has expired";
+            let reason = DeathReason::new("the lock of the last attempt has expired");
             let error = "the lock has expired";
             self.fail(offset, Failure { delay: None, is_crash: true, reason, error }, context);
         }
@@ -458,7 +463,8 @@ impl QueuePartition {
         let locks = self.locks_of(member).into_iter().map(|(offset, _)| offset);
         for offset in locks.chain(self.former_locks_of(member)).collect::<Vec<_>>() {
             self.tally.returned += 1;
-            let reason = "the worker has closed its session during the last attempt";
+            let reason =
+                DeathReason::new("the worker has closed its session during the last attempt");
             let error = "the worker has closed its session";
             self.fail(
                 offset,
@@ -473,7 +479,7 @@ impl QueuePartition {
     pub(crate) fn lose_session(&mut self, member: &QueueMemberId, context: &QueueContext<'_>) {
         for (offset, _) in self.locks_of(member).into_iter().filter(|(_, is_ordered)| !is_ordered) {
             self.tally.expired += 1;
-            let reason = "the worker has disconnected during the last attempt";
+            let reason = DeathReason::new("the worker has disconnected during the last attempt");
             let error = "the worker has disconnected";
             self.fail(offset, Failure { delay: None, is_crash: true, reason, error }, context);
         }

@@ -393,17 +393,17 @@ impl QueuePartition {
         context: &QueueContext<'_>,
     ) -> Option<Letter> {
         let mut letter =
-            Letter { offset, attempts, message: death.reason.to_string(), record: None };
+            Letter { offset, attempts, message: death.reason.with_worker_text(), record: None };
         let is_removed = death.is_removed || offset < self.log.log_start;
         if !context.settings.copies_dead_records {
             if is_removed {
-                return Some(Letter { message: death.own_reason().to_owned(), ..letter });
+                return Some(Letter { message: death.reason.cause.to_owned(), ..letter });
             }
             let is_unchecked = self.backlog.entries.index().unchecked.contains(&offset);
             return (!is_unchecked || self.is_damaged(offset)).then_some(letter);
         }
         // Other letters wait for the repair of their record.
-        let omits_damage = self.is_damaged(offset) && &*death.reason == SKIPPED;
+        let omits_damage = self.is_damaged(offset) && death.reason.cause == SKIPPED;
         match self.cache.find(offset) {
             Some((batch, index))
                 if batch.encoded(index).len() > context.limits.letter_bytes_max =>
@@ -411,7 +411,7 @@ impl QueuePartition {
                 letter.message.push_str(TOO_LARGE);
             }
             Some((batch, index)) => letter.record = Some(batch.only(index)),
-            None if is_removed => letter.message = format!("{}{REMOVED}", death.own_reason()),
+            None if is_removed => letter.message = format!("{}{REMOVED}", death.reason.cause),
             None if omits_damage => letter.message.push_str(DAMAGED),
             None => return None,
         }
