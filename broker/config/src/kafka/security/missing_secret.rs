@@ -34,7 +34,7 @@ pub(crate) fn missing_secret(
                 "Write a password for the user admin to another file, and set {password} to its \
                  path. Then start the broker, and add each user, even those of a JAAS \
                  configuration: `thalweg user add NAME --new-password-file FILE --read TOPIC \
-                 --write TOPIC --user admin {option}`"
+                 --write TOPIC --user admin --password-file ADMIN_FILE {option}`"
             )
         },
     );
