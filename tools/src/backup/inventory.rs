@@ -21,7 +21,7 @@ use thalweg_cluster::{ClusterSettings, ExportedAccess, TopicSettings};
 use thalweg_config::DEAD_LETTER_TOPIC;
 use thalweg_operations::access::forbidden_groups;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::groups::QueueSettings;
+use thalweg_operations::groups::{DESCRIBED_MAX, QueueSettings};
 use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::native::{SCHEMAS_TOPIC, TransactionalOffset};
@@ -34,9 +34,6 @@ use super::manifest::{
 };
 use super::queue_logs::{QueueLogs, note_logs};
 use super::schemas::RegistryTopic;
-
-/// The number of groups that are described at a time, which limits the size of responses.
-const GROUPS_AT_ONCE: usize = 100;
 
 /// The state of one queue in its partitions.
 type Exported = BTreeMap<(TopicId, PartitionIndex), QueueEntries>;
@@ -347,7 +344,7 @@ async fn describe_groups(admin: &Admin) -> Result<Vec<GroupDetails>, Failure> {
     }
     let names: Vec<&str> = listing.groups.iter().map(|it| it.group.as_str()).collect();
     let mut groups = Vec::with_capacity(names.len());
-    for names in names.chunks(GROUPS_AT_ONCE) {
+    for names in names.chunks(DESCRIBED_MAX) {
         for details in admin.describe_groups(names).await? {
             let group = &details.group;
             match &group.error {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use thalweg_client::Admin;
 use thalweg_client::admin::DescribedGroup;
+use thalweg_operations::groups::DESCRIBED_MAX;
 use thalweg_operations::migration::PROGRESS_GROUP;
 use thalweg_operations::{Failure, FailureKind};
 
@@ -13,9 +14,6 @@ use super::queues::{compare_settings, export_ours};
 use super::result::{Audit, Clusters};
 use crate::inventory::{of_source, source_groups};
 use crate::source::{GroupKind, SourceGroup};
-
-/// The most groups in one description.
-const DESCRIBED_MAX: usize = 100;
 
 /// Describes those of the source's `groups` that the target has, too. They must be sorted by name.
 pub(crate) async fn target_groups(

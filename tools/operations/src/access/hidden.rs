@@ -7,8 +7,7 @@ use thalweg_client::access::{AclFilter, Permission, ResourceKind, WILDCARD};
 use thalweg_client::admin::GroupDetails;
 use thalweg_client::{Admin, AdminError, ErrorCode};
 
-/// The most groups that one request describes.
-const GROUPS_AT_ONCE: usize = 100;
+use crate::groups::DESCRIBED_MAX;
 
 /// The names and prefixes of groups that this user may not describe, or only `*` if it lacks a
 /// right to all groups. Denials are found only if the user may list the ACLs.
@@ -27,7 +26,7 @@ pub async fn denied_groups(admin: &Admin) -> Result<Vec<String>, AdminError> {
 /// Those of the `names` that this user may not describe, whether or not such groups exist.
 pub async fn forbidden_groups(admin: &Admin, names: &[String]) -> Result<Vec<String>, AdminError> {
     let mut forbidden = Vec::new();
-    for names in names.chunks(GROUPS_AT_ONCE) {
+    for names in names.chunks(DESCRIBED_MAX) {
         for GroupDetails { group, .. } in admin.describe_groups(names).await? {
             if group.error.is_some_and(|error| error.code == ErrorCode::NotAuthorized) {
                 forbidden.push(group.group);

@@ -11,13 +11,11 @@ use super::request::ErasureRequest;
 use super::tables::{self, EXPORT_GROUP_PREFIX};
 use super::verdict::about_topic;
 use crate::access::{denied_groups, may_describe_any_topic};
+use crate::groups::DESCRIBED_MAX;
 use crate::queues::find_letter_topic;
 use crate::topics::{ChosenTopics, count_hidden};
 use crate::values::printable;
 use crate::{Failure, FailureKind};
-
-/// The most groups that one request describes.
-const GROUPS_AT_ONCE: usize = 100;
 
 const HIDDEN_GROUPS: &str = "this user lacks the right describe on the cluster or on some groups, \
                              which `thalweg user grant USER --monitor` adds";
@@ -132,7 +130,7 @@ impl CopyingGroups {
         let queues: BTreeSet<String> = listing.queues().into_iter().collect();
         let mut names: Vec<String> = listing.groups.into_iter().map(|it| it.group).collect();
         names.retain(|name| queues.contains(name) || name.starts_with(EXPORT_GROUP_PREFIX));
-        for names in names.chunks(GROUPS_AT_ONCE) {
+        for names in names.chunks(DESCRIBED_MAX) {
             for GroupDetails { group, .. } in admin.describe_groups(names).await? {
                 if let Some(error) = &group.error
                     && error.code != ErrorCode::UnknownGroup

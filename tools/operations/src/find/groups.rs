@@ -15,8 +15,7 @@ use serde::Serialize;
 use thalweg_client::admin::GroupDetails;
 use thalweg_client::{Admin, AdminError, ErrorCode, Offset, PartitionIndex};
 
-/// The most groups that one request describes, so that its response stays small.
-const DESCRIBED_MAX: usize = 100;
+use crate::groups::DESCRIBED_MAX;
 
 /// The position of a group relative to a record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

@@ -9,14 +9,11 @@ use thalweg_client::{Admin, ErrorCode};
 
 use super::describe::find_causes;
 use super::lag::Lag;
-use super::show;
+use super::{DESCRIBED_MAX, show};
 use crate::failure::Failure;
 use crate::monitor::{Diagnosed, QueueFindings, Queues, Status};
 use crate::results::Listing;
 use crate::sorting::sort_by_key;
-
-/// The most groups that one request describes, so that its response stays small.
-pub(super) const DESCRIBED_MAX: usize = 100;
 
 /// A group in a list. Status and lag are null if the user may list the group, but not describe it.
 #[derive(Clone, Debug, Serialize, JsonSchema)]

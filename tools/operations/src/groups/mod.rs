@@ -31,3 +31,6 @@ pub use reset::{ResetPartition, ResetPlan, ResetTarget, plan_reset};
 pub use scope::TopicScope;
 pub use settings::{QueueSetting, QueueSettings};
 pub use show::{Names, hidden_note, kind, listed, owns, state, subscribed};
+
+/// The most groups that one request describes, so that its response stays small.
+pub const DESCRIBED_MAX: usize = 100;

@@ -16,10 +16,8 @@ use thalweg_verdicts::{Code, Finding, Ruling, Subject, Verdict};
 
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
-use crate::groups::{self, Offsets};
+use crate::groups::{self, DESCRIBED_MAX, Offsets};
 use crate::values;
-
-const GROUPS_AT_ONCE: usize = 100;
 
 /// A committed offset that is moved back.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -88,7 +86,7 @@ impl Facts {
         let listing = admin.list_groups(&[]).await?;
         self.failure = listing.missing.first().map(|shard| shard.error.message.clone());
         let names: Vec<_> = listing.groups.into_iter().map(|listed| listed.group).collect();
-        for chunk in names.chunks(GROUPS_AT_ONCE) {
+        for chunk in names.chunks(DESCRIBED_MAX) {
             for details in admin.describe_groups(chunk).await? {
                 match &details.group.error {
                     Some(error) if error.code != ErrorCode::UnknownGroup => {

@@ -5,7 +5,8 @@ use thalweg_client::{Admin, AdminError};
 use thalweg_config::DEAD_LETTER_TOPIC;
 use tokio::time::timeout;
 
-use super::key_order::{DESCRIBED_MAX, LOOKUP_MAX};
+use super::key_order::LOOKUP_MAX;
+use crate::groups::DESCRIBED_MAX;
 
 /// Whether a queue has unfinished jobs or dead letters in the topic, or the brokers do not tell.
 pub(super) async fn may_be_held(admin: &Admin, topic: &str) -> bool {

@@ -12,13 +12,11 @@ use thalweg_client::{Admin, AdminError, ErrorCode};
 use tokio::time::timeout;
 
 use super::effect::Losses;
+use crate::groups::DESCRIBED_MAX;
 use crate::{Failure, values};
 
 /// The time for finding the queues of a topic.
 pub(super) const LOOKUP_MAX: Duration = Duration::from_secs(5);
-
-/// The most queues that one request describes, so that its response stays small.
-pub(super) const DESCRIBED_MAX: usize = 100;
 
 /// The order and the compaction of a key's records hold only within a partition.
 pub fn moved_keys_note(topic: &str) -> String {
