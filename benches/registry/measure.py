@@ -112,12 +112,13 @@ def fill() -> None:
 
 
 def load(ready: Any, connection: Connection) -> tuple[float, float]:
-    # This request waits until the partitions have their leader, and connects the port's client.
-    connection.milliseconds("/v1/topics/writes/records", "0")
-    first_call = connection.milliseconds(f"/registry/schemas/ids/{VERSIONS}")
+    # The write waits until the partitions have their leader. Its time counts, because the broker
+    # loads the registry meanwhile.
+    waited = connection.milliseconds("/v1/topics/writes/records", "0")
+    loaded = waited + connection.milliseconds(f"/registry/schemas/ids/{VERSIONS}")
     began = time.perf_counter()
     thalweg(ready, "consume _schemas")
-    return first_call, (time.perf_counter() - began) * 1000
+    return loaded, (time.perf_counter() - began) * 1000
 
 
 def rate(address: str, paths: list[str]) -> float:
