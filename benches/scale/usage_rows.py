@@ -30,7 +30,8 @@ def command(broker: Broker, *words: str) -> str:
 def listing_seconds(count: int) -> float:
     """Each connection has a client id of its own, which is the worst case."""
     limits = [f"limits.connections{kind}_max={count + 100}" for kind in ("", "_per_address")]
-    with single_broker(*limits) as broker:
+    # By default, half of the process's open files are kept for logs.
+    with single_broker(*limits, "storage.open_files_max=1000") as broker:
         connections = []
         for index in range(count):
             connections.append(broker.connect())
