@@ -9,7 +9,8 @@ use thalweg_client::{Admin, ErrorCode};
 
 use super::describe::find_causes;
 use super::lag::Lag;
-use super::{DESCRIBED_MAX, show};
+use super::limits::DESCRIBED_MAX;
+use super::show;
 use crate::failure::Failure;
 use crate::monitor::{Diagnosed, QueueFindings, Queues, Status};
 use crate::results::Listing;

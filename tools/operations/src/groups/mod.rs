@@ -6,6 +6,7 @@ mod csv;
 mod describe;
 mod effect;
 mod lag;
+mod limits;
 mod list;
 mod offsets;
 mod position;
@@ -22,6 +23,7 @@ pub use describe::{
 };
 pub use effect::ResetEffect;
 pub use lag::{Lag, behind};
+pub use limits::DESCRIBED_MAX;
 pub use list::{GroupOrder, GroupSummary, list, parse_state};
 pub(crate) use offsets::fingerprint;
 pub use offsets::{Offsets, committed, offsets};
@@ -31,6 +33,3 @@ pub use reset::{ResetPartition, ResetPlan, ResetTarget, plan_reset};
 pub use scope::TopicScope;
 pub use settings::{QueueSetting, QueueSettings};
 pub use show::{Names, hidden_note, kind, listed, owns, state, subscribed};
-
-/// The most groups that one request describes, so that its response stays small.
-pub const DESCRIBED_MAX: usize = 100;

@@ -8,8 +8,8 @@ use serde::Serialize;
 use thalweg_client::admin::{GroupDetails, GroupState};
 use thalweg_client::{Admin, LeaderEpoch};
 
-use super::DESCRIBED_MAX;
 use super::change::GroupDeletion;
+use super::limits::DESCRIBED_MAX;
 use super::offsets::{committed, topics};
 use crate::failure::Failure;
 use crate::migration::PROGRESS_GROUP;
