@@ -101,6 +101,7 @@ fn add_lines(journal: &Journal, reader: Reader, lines: &[String]) {
 /// The running members, and the history of the ended ones.
 struct Group<'a> {
     broker: &'a Broker,
+    session_timeout: &'a str,
     random: Rng,
     members: Vec<(Reader, MemberProcess)>,
     journal: Journal,
@@ -113,9 +114,10 @@ struct Group<'a> {
 }
 
 impl<'a> Group<'a> {
-    fn new(broker: &'a Broker) -> Self {
+    fn new(broker: &'a Broker, session_timeout: &'a str) -> Self {
         Self {
             broker,
+            session_timeout,
             random: Rng::with_seed(number("SEED").unwrap_or(1)),
             members: Vec::new(),
             journal: Journal::start(&[TOPIC]),
@@ -128,7 +130,7 @@ impl<'a> Group<'a> {
 
     fn start(&mut self) {
         self.started += 1;
-        let args = ["--session-timeout", "2s", "--format", "%p %o %v"];
+        let args = ["--session-timeout", self.session_timeout, "--format", "%p %o %v"];
         let member = MemberProcess::start(self.broker, TOPIC, GROUP, &args);
         member.id();
         self.members.push((self.journal.reader(Some(GROUP)), member));
@@ -273,7 +275,7 @@ async fn killed_and_paused_members_miss_nothing() {
     let records = number("N").unwrap_or(RECORDS);
     let folder = tempfile::tempdir().unwrap();
     let broker = broker(&folder, None);
-    let mut group = Group::new(&broker);
+    let mut group = Group::new(&broker, "2s");
     // Publishing starts when all members have joined, however long that takes.
     for _ in 0..MEMBERS {
         tokio::task::block_in_place(|| group.start());
@@ -317,7 +319,9 @@ fn defect_assign_before_release() {
 async fn join_busy_members(defect: Option<&str>) {
     let folder = tempfile::tempdir().unwrap();
     let broker = broker(&folder, defect);
-    let mut group = Group::new(&broker);
+    // The defect makes the old owner's commit fail, as a stall of the machine would. No stall ends
+    // a session of this length, so a failed commit excuses no overlap here.
+    let mut group = Group::new(&broker, "60s");
     // More records than the members can read, so that new members always join busy ones.
     let records = 20 * RECORDS;
     let load = start_load(&broker, &group.journal, records).await;
@@ -334,5 +338,5 @@ async fn join_busy_members(defect: Option<&str>) {
     load.finish().await;
     tokio::task::block_in_place(|| group.leave());
     let overlaps = coverage(&group.journal.finish(), GROUP).overlaps;
-    assert_eq!(group.forbidden(&overlaps), None, "read twice without a kill or a pause");
+    assert_eq!(overlaps.first(), None, "read twice without a kill or a pause: {:?}", group.counts);
 }
