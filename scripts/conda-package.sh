@@ -30,7 +30,7 @@ if [ ! -e "$folder/installed" ]; then
         did_not "put it on PATH, or install micromamba, which gets conda-forge's package $package"
     echo "$program: installing conda-forge's $package into $folder" >&2
     rm -rf "$folder"
-    log=$(CONDA_PKGS_DIRS=$cache/downloads "$installer" create --yes --quiet --prefix "$folder" \
+    log=$(CONDA_PKGS_DIRS=$cache/downloads "$installer" create --yes --prefix "$folder" \
         --override-channels --channel conda-forge "$package" 2>&1) || did_not "$(tail -n 5 <<<"$log")"
     touch "$folder/installed"
 fi

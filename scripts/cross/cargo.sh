@@ -40,7 +40,7 @@ provide_library_sources() {
             cannot_have "Rust's standard library for $triple" "run \`rustup target add $triple\`, or install micromamba"
         echo "cross: installing conda-forge's rust-src $version into target/cross" >&2
         rm -rf "$sources"
-        log=$(CONDA_PKGS_DIRS=$folder/downloads "$installer" create --yes --quiet --prefix "$sources" \
+        log=$(CONDA_PKGS_DIRS=$folder/downloads "$installer" create --yes --prefix "$sources" \
             --override-channels --channel conda-forge "rust-src=$version" 2>&1) ||
             cannot_have "rust-src $version" "$(tail -n 5 <<<"$log"); or run \`rustup target add $triple\`"
         touch "$sources/installed"
