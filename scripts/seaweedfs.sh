@@ -50,4 +50,8 @@ until curl --silent --fail --noproxy '*' --max-time 10 --output /dev/null --requ
     fi
     sleep 0.2
 done
+# A new server needs 15 seconds to add the bucket's volumes. Meanwhile it would hold writes, and
+# later apply even those that their senders have given up.
+curl --silent --show-error --fail --noproxy '*' --max-time 120 --output /dev/null \
+    "http://127.0.0.1:${ports[0]}/vol/grow?collection=tiered&count=7"
 "$@"
