@@ -74,7 +74,7 @@ pub(crate) fn promote(
         MirrorState::Mirror => {}
     }
     if image.tiering().is_awaiting(topic.id) {
-        // The settings in the catalog would undo the promotion.
+        // The catalog may have an earlier promotion, or further records of the source.
         let reason = "a mirror cannot be promoted while it awaits the store: run `thalweg remote attach` first";
         return Err(refuse(&topic.name, reason.to_owned()));
     }

@@ -16,7 +16,10 @@
 //! Settings that were stored before metadata version 4 have no second entry, and are in normal
 //! form. A value then counts as set if it differs from the default.
 
-use thalweg_config::{AppliedDefaults, TopicConfig, TopicOverrides, TopicSources};
+use thalweg_config::{
+    AppliedDefaults, MirrorState, TopicConfig, TopicOverrides, TopicSources, missing_for_protection,
+};
+use thalweg_protocol::mirror::{MIRROR_END_EPOCH, MIRROR_SOURCE};
 
 use super::Rules;
 use crate::metadata::catalog::Catalog;
@@ -65,6 +68,17 @@ impl TopicSettings {
         let mut own = catalog.retention_under(topic_defaults);
         own.extend(Configs::clone(&settings.sources.own));
         own.extend(catalog.safer_settings(stored, image));
+        // A catalog of this cluster that shows a mirror is older than the promotion. Undoing that
+        // would leave our batches at offsets whose records a copier then skips.
+        let state = image.topic(stored.id).map(|topic| topic.mirror().state);
+        if let Some(MirrorState::Promoted { end_epoch }) = state
+            && stored.is_mirror()
+            && catalog.image().cluster() == image.cluster()
+        {
+            own.remove(MIRROR_SOURCE);
+            own.insert(MIRROR_END_EPOCH.to_owned(), end_epoch.to_string());
+            own.extend(missing_for_protection(topic_defaults, &own));
+        }
         settings.sources.own = TopicOverrides::stored(own);
         if let Some(topic) = image.topic(stored.id).filter(|topic| topic.is_automatic()) {
             let current = Self::of(topic, topic_defaults);

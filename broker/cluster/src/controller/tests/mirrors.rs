@@ -148,3 +148,28 @@ fn attached_store_tells_whether_a_topic_is_a_mirror() {
         assert_eq!(cluster.mirror_state(), state);
     }
 }
+
+/// Only the lost metadata had the tiering, so the topic does not await the store.
+#[test]
+fn attached_store_keeps_a_promotion_after_the_recovery() {
+    let mut cluster = ControllerCluster::of(1);
+    cluster.rules.has_store = true;
+    cluster.try_create(&MIRROR).unwrap();
+    cluster.assign(1, &[0]);
+    let old = cluster.image.clone();
+    alter(&mut cluster, change(None, &[("remote.storage.enable", Some("true"))])).unwrap();
+    let name = CatalogName { number: 1, random: 9 };
+    let catalog = Catalog::of(&cluster.image, KnownCatalog { name, time: TimestampMs::new(5) });
+    cluster.image = old;
+    cluster.apply_records(&recover(&cluster.image, id(1)).unwrap());
+    let end_epoch = LeaderEpoch::new(cluster.promote("t").unwrap());
+    let order = AttachOrder {
+        newest: Some((name, catalog.encode())),
+        take_over: true,
+        ..AttachOrder::default()
+    };
+    cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
+    assert_eq!(cluster.mirror_state(), MirrorState::Promoted { end_epoch });
+    let topic = cluster.image.topic_named("t").unwrap();
+    assert!(topic.is_tiered() && !topic.configs.contains_key(MIRROR_SOURCE), "{topic:?}");
+}
