@@ -59,7 +59,7 @@ impl World {
         if self.moves.is_some() {
             self.restore_settings()?;
             self.remove_leavers()?;
-            self.delete_lost_topic()?;
+            self.delete_lost_topic(|_, _| false)?;
             self.check_stalls()?;
         }
         Ok(())
@@ -89,8 +89,10 @@ impl World {
             self.machines[index].may_lack_replicas = false;
             return Ok(());
         }
-        let response = controller.change(&ControllerRequest::Rebuild { broker, partitions });
+        let request = ControllerRequest::Rebuild { broker, partitions: partitions.clone() };
+        let response = controller.change(&request);
         self.history.log(Node::Broker(index), || format!("rebuild: {response:?}"));
-        self.check_node(Node::Broker(self.controller))
+        self.check_node(Node::Broker(self.controller))?;
+        self.delete_lost_topic(|holder, missing| holder == broker && partitions.contains(&missing))
     }
 }

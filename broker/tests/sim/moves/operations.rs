@@ -96,10 +96,15 @@ impl World {
 
     /// Deletes the second topic if the only in-sync replica of a partition has lost its disk. With
     /// `min.insync.replicas` 1 that replica may have committed records alone, so the controller
-    /// rightly elects no other replica.
-    pub fn delete_lost_topic(&mut self) -> CheckResult {
+    /// rightly elects no other replica. `is_missing` tells of replicas that a broker lacks.
+    pub fn delete_lost_topic(
+        &mut self,
+        is_missing: impl Fn(BrokerId, TopicPartition) -> bool,
+    ) -> CheckResult {
         let is_lost = self.invariants.image().partitions().any(|(topic, entry)| {
-            let has_no_candidate = entry.isr.is_empty() && entry.eligible.is_empty();
+            let topic_partition = TopicPartition::new(topic.id, entry.index);
+            let has_no_candidate = entry.eligible.is_empty()
+                && entry.isr.iter().all(|broker| is_missing(*broker, topic_partition));
             has_no_candidate
                 && topic.name.as_str() == SECOND_TOPIC
                 && topic.insync_replicas_min() == 1
