@@ -14,6 +14,7 @@ use tokio::time::{Instant, MissedTickBehavior, timeout_at};
 
 use super::log_store::RaftLog;
 use super::node::{HEARTBEAT, RaftNode};
+use crate::metadata::entry_id::Term;
 use crate::metadata::voters::{VoterId, Voters};
 use crate::peers::{BrokerLink, ClusterCall, ClusterReply};
 
@@ -106,7 +107,9 @@ async fn hold_election(node: &RaftNode, voters: &Voters, calls: &dyn BrokerLink)
     }
     if is_supported {
         tracing::info!("no controller answers: asking the voters to elect this broker");
-        state.elections().began_election(state.now(), node.others().len(), fastrand::f64());
+        let vote = state.log(RaftLog::vote).flatten();
+        let term = Term::new(vote.map_or(0, |vote| vote.leader_id.term));
+        state.elections().began_election(state.now(), term, node.others().len(), fastrand::f64());
         state.leadership().began_election();
         let asks_for_support = false;
         drop(node.raft.trigger().elect(asks_for_support).await);

@@ -26,7 +26,7 @@ use std::time::Duration;
 use thalweg_runtime::Monotonic;
 use thalweg_safeguards::defects::{Defect, planted};
 
-use crate::metadata::entry_id::LastEntry;
+use crate::metadata::entry_id::{LastEntry, Term};
 
 /// The time after the leader's last message in which a voter supports and elects no other one.
 const LEASE: Duration = Duration::from_millis(300);
@@ -80,7 +80,7 @@ pub(super) struct Elections {
 enum Attempt {
     Waiting,
     Asking { since: Monotonic },
-    Standing { unanswered: usize },
+    Standing { former_term: Term, unanswered: usize },
 }
 
 /// A request to support the election of another voter.
@@ -196,20 +196,28 @@ impl Elections {
         }
     }
 
-    /// Notes that this voter asks `others` voters for their votes.
-    pub(super) fn began_election(&mut self, now: Monotonic, others: usize, random: f64) {
-        self.attempt = Attempt::Standing { unanswered: others };
+    /// Notes that this voter asks `others` voters for their votes, in a term after `former_term`.
+    pub(super) fn began_election(
+        &mut self,
+        now: Monotonic,
+        former_term: Term,
+        others: usize,
+        random: f64,
+    ) {
+        self.attempt = Attempt::Standing { former_term, unanswered: others };
         self.not_before = now.plus(STANDING_MAX);
         if others == 0 {
             self.attempt_ended(now, random);
         }
     }
 
-    /// Notes that a request for a vote was answered, or has failed.
-    pub(super) fn vote_ended(&mut self, now: Monotonic, random: f64) {
+    /// Notes that a request for a vote in `term` was answered, or has failed.
+    pub(super) fn vote_ended(&mut self, now: Monotonic, term: Term, random: f64) {
         match &mut self.attempt {
-            Attempt::Standing { unanswered: 1 } => self.attempt_ended(now, random),
-            Attempt::Standing { unanswered } => *unanswered -= 1,
+            // With slow disks, the late answers of each election would otherwise end the next one.
+            Attempt::Standing { former_term, .. } if term <= *former_term => {}
+            Attempt::Standing { unanswered: 1, .. } => self.attempt_ended(now, random),
+            Attempt::Standing { unanswered, .. } => *unanswered -= 1,
             Attempt::Waiting | Attempt::Asking { .. } => {}
         }
     }
@@ -224,7 +232,7 @@ impl Elections {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metadata::entry_id::{MetadataIndex, Term};
+    use crate::metadata::entry_id::MetadataIndex;
 
     const fn at(ms: u64) -> Monotonic {
         Monotonic::from_ms(ms)
@@ -235,11 +243,21 @@ mod tests {
         let mut elections = Elections::new(at(0), 0.5);
         elections.leader_seen(at(1_000));
         assert_eq!(elections.due(), at(2_250));
-        elections.began_election(at(2_250), 1, 0.0);
-        elections.vote_ended(at(2_250), 1.0);
+        elections.began_election(at(2_250), Term::new(1), 1, 0.0);
+        elections.vote_ended(at(2_250), Term::new(2), 1.0);
         assert_eq!(elections.due(), at(3_050));
         elections.leader_seen(at(3_050));
         assert_eq!(elections.due(), at(4_550), "there is a leader");
+    }
+
+    #[test]
+    fn late_answers_of_an_earlier_term_end_no_election() {
+        let mut elections = Elections::new(at(0), 0.0);
+        elections.began_election(at(1_000), Term::new(2), 1, 0.0);
+        elections.vote_ended(at(1_100), Term::new(2), 0.0);
+        assert_eq!(elections.due(), at(1_000).plus(STANDING_MAX));
+        elections.vote_ended(at(1_200), Term::new(3), 0.0);
+        assert_eq!(elections.due(), at(1_200).plus(RETRY_MIN));
     }
 
     #[test]
@@ -292,11 +310,11 @@ mod tests {
     #[test]
     fn candidate_waits_for_all_its_votes() {
         let mut elections = Elections::new(at(0), 0.0);
-        elections.began_election(at(1_000), 2, 0.0);
-        elections.vote_ended(at(1_010), 0.0);
+        elections.began_election(at(1_000), Term::new(1), 2, 0.0);
+        elections.vote_ended(at(1_010), Term::new(2), 0.0);
         assert_eq!(elections.due(), at(11_000));
         assert!(!elections.support(at(2_000), request(1), 0.0));
-        elections.vote_ended(at(2_300), 0.0);
+        elections.vote_ended(at(2_300), Term::new(2), 0.0);
         assert_eq!(elections.due(), at(2_600));
         assert!(elections.support(at(2_400), request(1), 0.0));
     }
@@ -326,7 +344,7 @@ mod tests {
     fn repeated_report_does_not_hasten_the_next_attempt() {
         let mut elections = Elections::new(at(0), 0.0);
         elections.leader_ended(at(10), 0);
-        elections.began_election(at(300), 0, 0.0);
+        elections.began_election(at(300), Term::new(1), 0, 0.0);
         elections.leader_ended(at(310), 0);
         assert_eq!(elections.due(), at(600));
     }

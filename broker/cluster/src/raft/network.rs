@@ -22,6 +22,7 @@ use super::messages::{AppendReply, SnapshotReply, VoteReply, VoterRequest, decod
 use super::node_state::NodeState;
 use super::snapshot_pieces::pieces;
 use super::types::{ProposedChange, RaftEntry, RaftSnapshot, SnapshotData, Types, Vote};
+use crate::metadata::entry_id::Term;
 use crate::metadata::field::MetadataField;
 use crate::metadata::voters::VoterId;
 
@@ -185,6 +186,7 @@ impl RaftNetworkV2<Types> for RemoteVoter {
         request: VoteRequest<Types>,
         _option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        let term = Term::new(request.vote.leader_id.term);
         let request = VoterRequest::RequestVote { request: request.into() };
         let began = Instant::now();
         let response: Result<VoteResponse<Types>, _> =
@@ -198,7 +200,7 @@ impl RaftNetworkV2<Types> for RemoteVoter {
             Ok(_) | Err(_) => {}
         }
         if let Some(state) = &self.network.state {
-            state.vote_ended();
+            state.vote_ended(term);
         }
         response.map_err(|error| failure(&error))
     }

@@ -13,6 +13,7 @@ use super::elections::Elections;
 use super::leadership::QuorumLeadership;
 use super::log_store::RaftLog;
 use super::types::Vote;
+use crate::metadata::entry_id::Term;
 use crate::metadata::voters::VoterId;
 
 #[derive(Debug)]
@@ -91,9 +92,9 @@ impl NodeState {
         self.leadership().followed(voter, self.now(), stored_in);
     }
 
-    /// Notes that a request for a vote was answered, or has failed.
-    pub(super) fn vote_ended(&self) {
-        self.elections().vote_ended(self.now(), fastrand::f64());
+    /// Notes that a request for a vote in `term` was answered, or has failed.
+    pub(super) fn vote_ended(&self, term: Term) {
+        self.elections().vote_ended(self.now(), term, fastrand::f64());
         self.hastened.notify_one();
     }
 }
