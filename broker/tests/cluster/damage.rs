@@ -150,8 +150,9 @@ async fn damaged_leader_hands_over_and_is_repaired() {
     in_sync(&client, TOPIC, 3).await;
     elect(&client, TOPIC, 2).await;
     assert_reads_all(&client).await;
-    let after = in_sync(&client, TOPIC, 3).await;
-    assert_ne!(number(after.leader), 2);
+    let is_handed_over = |it: &DescribedPartition| matches!(it.leader.get(), 1 | 3);
+    partition_until(&client, TOPIC, "handed over", is_handed_over).await;
+    in_sync(&client, TOPIC, 3).await;
     until_repaired(&cluster, 2, TOPIC, &value(5)).await;
     elect(&client, TOPIC, 2).await;
     assert_reads_all(&client).await;

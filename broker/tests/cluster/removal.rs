@@ -1,6 +1,7 @@
 //! Removal of a broker that never comes back: others copy its replicas, and it cannot return.
 
-use thalweg_client::{BrokerId, StartAt};
+use thalweg_client::{BrokerId, DescribedPartition, StartAt};
+use thalweg_harness::until_async;
 use thalweg_test::internal::cluster::{
     Cluster, partition_until, publish_value, start, topic_on, within,
 };
@@ -19,7 +20,10 @@ async fn replicas_of_a_removed_broker_are_copied() {
     cluster.abandon_broker(3);
     let removal = within(client.admin().remove_broker(removed, false)).await.unwrap();
     assert!(removal.removed && removal.replaced > 0, "{removal:?}");
-    let copied = partition_until(&client, &topic, "copied", |it| it.isr.len() == 2).await;
+    // The leader learns of the removal a moment after the controller, which has responded.
+    let has_copy = |it: &DescribedPartition| it.isr.contains(&BrokerId::new(1));
+    let copied = partition_until(&client, &topic, "copied", has_copy).await;
+    assert_eq!(copied.isr.len(), 2, "{copied:?}");
     assert!(!copied.replicas.contains(&removed), "{copied:?}");
     let brokers = within(client.admin().describe_cluster()).await.unwrap().brokers;
     assert_eq!(brokers.iter().map(|broker| broker.id.get()).collect::<Vec<_>>(), [1, 2]);
@@ -29,8 +33,11 @@ async fn replicas_of_a_removed_broker_are_copied() {
     assert!(error.contains("broker 3 was removed from this cluster"), "{error}");
     std::fs::remove_dir_all(&cluster.config(3).data_dirs[0]).unwrap();
     cluster.start_broker(3);
-    let brokers = within(client.admin().describe_cluster()).await.unwrap().brokers;
-    assert!(brokers.iter().any(|broker| broker.id.get() == 4), "it is a new one: {brokers:?}");
+    until_async("it is a new broker", async || {
+        let brokers = client.admin().describe_cluster().await.unwrap().brokers;
+        brokers.iter().any(|broker| broker.id.get() == 4)
+    })
+    .await;
 }
 
 #[tokio::test]
