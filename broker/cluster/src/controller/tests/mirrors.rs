@@ -10,7 +10,7 @@ use thalweg_safeguards::defects::Defect;
 
 use super::topics::{alter, change};
 use super::*;
-use crate::controller::{TopicChange, recover};
+use crate::controller::{TopicChange, plan_new_cluster, recover};
 use crate::{AttachOrder, Catalog, CatalogName, KnownCatalog};
 
 pub(super) const MIRROR: [(&str, &str); 2] = [(MIRROR_SOURCE, "a/b"), (MIRROR_FIRST_EPOCH, "1000")];
@@ -151,25 +151,35 @@ fn attached_store_tells_whether_a_topic_is_a_mirror() {
 
 /// Only the lost metadata had the tiering, so the topic does not await the store.
 #[test]
-fn attached_store_keeps_a_promotion_after_the_recovery() {
-    let mut cluster = ControllerCluster::of(1);
-    cluster.rules.has_store = true;
-    cluster.try_create(&MIRROR).unwrap();
-    cluster.assign(1, &[0]);
-    let old = cluster.image.clone();
-    alter(&mut cluster, change(None, &[("remote.storage.enable", Some("true"))])).unwrap();
-    let name = CatalogName { number: 1, random: 9 };
-    let catalog = Catalog::of(&cluster.image, KnownCatalog { name, time: TimestampMs::new(5) });
-    cluster.image = old;
-    cluster.apply_records(&recover(&cluster.image, id(1)).unwrap());
-    let end_epoch = LeaderEpoch::new(cluster.promote("t").unwrap());
-    let order = AttachOrder {
-        newest: Some((name, catalog.encode())),
-        take_over: true,
-        ..AttachOrder::default()
-    };
-    cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
-    assert_eq!(cluster.mirror_state(), MirrorState::Promoted { end_epoch });
-    let topic = cluster.image.topic_named("t").unwrap();
-    assert!(topic.is_tiered() && !topic.configs.contains_key(MIRROR_SOURCE), "{topic:?}");
+fn only_a_catalog_of_another_cluster_undoes_a_promotion() {
+    for is_same_cluster in [true, false] {
+        let mut cluster = ControllerCluster::of(1);
+        cluster.rules.has_store = true;
+        cluster.try_create(&MIRROR).unwrap();
+        cluster.assign(1, &[0]);
+        let old = cluster.image.clone();
+        alter(&mut cluster, change(None, &[("remote.storage.enable", Some("true"))])).unwrap();
+        let name = CatalogName { number: 1, random: 9 };
+        let catalog = Catalog::of(&cluster.image, KnownCatalog { name, time: TimestampMs::new(5) });
+        if is_same_cluster {
+            cluster.image = old;
+            cluster.apply_records(&recover(&cluster.image, id(1)).unwrap());
+        } else {
+            let copy = plan_new_cluster(&old, id(1), ClusterId::from_bytes([9; 16])).unwrap();
+            cluster.image = Image::default().with_entry(old.index(), old.term(), &copy).unwrap();
+        }
+        let end_epoch = LeaderEpoch::new(cluster.promote("t").unwrap());
+        let order = AttachOrder {
+            newest: Some((name, catalog.encode())),
+            take_over: true,
+            ..AttachOrder::default()
+        };
+        cluster.submit(&ControllerRequest::AttachStore { order, validate_only: false }).unwrap();
+        let promoted = MirrorState::Promoted { end_epoch };
+        let expected = if is_same_cluster { promoted } else { MirrorState::Mirror };
+        assert_eq!(cluster.mirror_state(), expected);
+        let topic = cluster.image.topic_named("t").unwrap();
+        assert!(topic.is_tiered(), "{topic:?}");
+        assert_eq!(topic.configs.contains_key(MIRROR_SOURCE), !is_same_cluster, "{topic:?}");
+    }
 }
