@@ -23,6 +23,9 @@
 //! | of this replica | the checksum list | the other replica, if it has any of its records |
 //! | of the other replica | the checksum list | the damaged bytes, if either log may be compacted |
 //!
+//! A batch in a damaged range stays damaged until a witness confirms it, even if its own checksum
+//! is valid: the scrub may have found that two other replicas have other records there.
+//!
 //! Replicas are compacted independently. With a batch that has fewer records, this log could lose a
 //! tombstone and keep the record that it deletes. With more it could get back a record whose
 //! tombstone or abort it has forgotten.
@@ -291,9 +294,14 @@ impl SegmentCopy<'_> {
             if let WalkStep::Batch(found) = walk.step().map_err(failed)?
                 && checks.is_good(&found, &mut buffer).map_err(failed)?
             {
-                if checks.listed.compare(&found.header).map_err(failed)? == ChecksumMatch::Unlisted
-                {
-                    self.compare_unlisted(&found.header, &buffer, find)?;
+                let listing = checks.listed.compare(&found.header).map_err(failed)?;
+                let is_confirmed = listing != ChecksumMatch::Unlisted
+                    || self.compare_unlisted(&found.header, &buffer, find)?;
+                let from = found.header.base_offset;
+                if !is_confirmed && segment.bad().containing(from).is_some() {
+                    let range = BadRange { from, next_good: found.header.next_offset() };
+                    self.keep_damaged(range, found.position..walk.position()).map_err(failed)?;
+                    continue;
                 }
                 let pushed = match self.thin(&found.header, &buffer, found.position)? {
                     Some(thinned) => self.push(&thinned.header, thinned.bytes()),
@@ -338,25 +346,28 @@ impl SegmentCopy<'_> {
         Ok(thinned)
     }
 
-    /// Fails if another replica has other records in the place of a batch that the checksum list
-    /// lacks. The state of the producers may then contain a foreign batch, too.
+    /// Returns whether another replica confirms a batch that the checksum list lacks. Fails if it
+    /// has other records there: the state of the producers may then contain a foreign batch, too.
     fn compare_unlisted(
         &mut self,
         ours: &BatchHeader,
         bytes: &[u8],
         find: FindRecords<'_>,
-    ) -> Result<(), RepairError> {
+    ) -> Result<bool, RepairError> {
         let at = ours.base_offset;
         if at >= self.compared_end {
             let found = find(BadRange { from: at, next_good: self.end_offset });
             self.theirs = TheirBatches::of(found.unwrap_or_default());
             self.compared_end = self.theirs.end().unwrap_or(self.end_offset);
         }
-        let ours = Batch::decode(&Bytes::copy_from_slice(bytes));
-        if ours.is_ok_and(|ours| matches!(self.theirs.compare(&ours), Some((_, false)))) {
-            return Err(RepairError::Diverged { at, reason: "they have other records" });
+        let ours = Batch::decode(&Bytes::copy_from_slice(bytes)).ok();
+        match ours.and_then(|ours| self.theirs.compare(&ours)) {
+            Some((_, true)) => Ok(true),
+            Some((_, false)) => {
+                Err(RepairError::Diverged { at, reason: "they have other records" })
+            }
+            None => Ok(false),
         }
-        Ok(())
     }
 
     /// Writes the batches of other replicas instead of the damaged `bytes`, which had the offsets

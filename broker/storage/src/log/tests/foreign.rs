@@ -1,6 +1,8 @@
 //! Batches with valid checksums that this log has never written are damage, and are not read.
 
-use super::repair::{repair_from, repair_with};
+use std::cell::RefCell;
+
+use super::repair::{range, repair_from, repair_with};
 use super::*;
 
 const SECTOR: usize = 4096;
@@ -154,6 +156,66 @@ fn repair_compares_unlisted_batches_with_the_other_log() {
     it.reader().scrub(None, u64::MAX).unwrap();
     let repaired = repair_from(&mut it, &own());
     assert!(matches!(repaired, Err(RepairError::Diverged { at, .. }) if at == offset(0)));
+}
+
+/// A log without a checksum list, whose batch 5 two other replicas have outvoted.
+fn outvoted() -> Fixture {
+    let mut it = without_list(own());
+    let foreign = content(&written(2, 100), FileKind::Log);
+    let batch_bytes = foreign.len() / usize::try_from(BATCHES).unwrap();
+    overwrite(&it, FileKind::Log, 5 * batch_bytes, foreign.chunks(batch_bytes).nth(5).unwrap());
+    it.reopen(BATCHES);
+    let other = own();
+    let ask = |from: Offset| {
+        let records = vec![other.read(from.get()).unwrap(); 2];
+        OtherReplicas { records, is_incomplete: false }
+    };
+    assert_eq!(it.reader().scrub_with(None, u64::MAX, &ask).unwrap().found, [range(5, 6)]);
+    it
+}
+
+/// The other replicas do not answer while the leader changes, and an erasure does not ask them.
+#[test]
+fn outvoted_batch_stays_damaged_in_a_copy_without_a_witness() {
+    let copies: [fn(&mut Fixture); 3] = [
+        |it| assert_eq!(repair_with(it, &mut |_| None).unwrap(), 0),
+        |it| {
+            let end = content(it, FileKind::Log).len();
+            it.disk.flip_bit(&it.path(0, FileKind::Log), end - 10, 0).unwrap();
+            let last = own().read(BATCHES - 1).ok();
+            let mut only_last = |it: BadRange| last.clone().filter(|_| it.from > offset(5));
+            assert_eq!(repair_with(it, &mut only_last).unwrap(), 1);
+        },
+        |it| {
+            let reader = it.reader();
+            let log = RefCell::new(it.log());
+            let with_log = |with: &mut dyn FnMut(&mut Log)| {
+                with(&mut log.borrow_mut());
+                true
+            };
+            erase(&reader, &with_log, offset(0), &mut |_| true).unwrap();
+        },
+    ];
+    for (number, copy) in copies.into_iter().enumerate() {
+        let mut it = outvoted();
+        copy(&mut it);
+        assert_eq!(it.reader().bad_ranges(), [range(5, 6)], "copy {number}");
+        assert_eq!(wrong_and_damaged(&it, &own()), (0, 1), "copy {number}");
+        let repaired = repair_from(&mut it, &own());
+        assert!(matches!(repaired, Err(RepairError::Diverged { .. })), "copy {number}");
+    }
+}
+
+#[test]
+fn misread_unlisted_batch_is_intact_once_it_is_confirmed() {
+    let mut it = without_list(own());
+    it.reopen(BATCHES);
+    let flip = |it: &Fixture| it.disk.flip_bit(&it.path(0, FileKind::Log), 100, 0).unwrap();
+    flip(&it);
+    assert_eq!(it.reader().scrub(None, u64::MAX).unwrap().found, [range(0, 1)]);
+    flip(&it);
+    repair_from(&mut it, &own()).unwrap();
+    assert_eq!(wrong_and_damaged(&it, &own()), (0, 0));
 }
 
 #[test]
