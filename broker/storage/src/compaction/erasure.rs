@@ -126,9 +126,13 @@ impl Search<'_> {
                     Lookup::End => break,
                 };
             loop {
+                let from = found.header.base_offset;
+                // A foreign batch may pass the checks below, but no copy thins it.
+                if let Some(range) = segment.bad().containing(from) {
+                    return Ok(Some(Unerased::Damage(range)));
+                }
                 let mut bytes = Vec::new();
                 if !checks.is_good(&found, &mut bytes).map_err(failed)? {
-                    let from = found.header.base_offset;
                     let damage = DamageStart { from, position: found.position };
                     let found = segment.quarantine_damage(&*file, damage, end, rest.end);
                     return Ok(Some(Unerased::Damage(found.map_err(failed)?.0)));

@@ -23,8 +23,8 @@
 //! | of this replica | the checksum list | the other replica, if it has any of its records |
 //! | of the other replica | the checksum list | the damaged bytes, if either log may be compacted |
 //!
-//! A batch in a damaged range stays damaged until a witness confirms it, even if its own checksum
-//! is valid: the scrub may have found that two other replicas have other records there.
+//! A damaged range stays damaged in the copy unless a witness confirms its batches, even if their
+//! own checksums are valid: the scrub may have found that two other replicas have other records.
 //!
 //! Replicas are compacted independently. With a batch that has fewer records, this log could lose a
 //! tombstone and keep the record that it deletes. With more it could get back a record whose
@@ -294,12 +294,10 @@ impl SegmentCopy<'_> {
             if let WalkStep::Batch(found) = walk.step().map_err(failed)?
                 && checks.is_good(&found, &mut buffer).map_err(failed)?
             {
-                let listing = checks.listed.compare(&found.header).map_err(failed)?;
-                let is_confirmed = listing != ChecksumMatch::Unlisted
-                    || self.compare_unlisted(&found.header, &buffer, find)?;
-                let from = found.header.base_offset;
-                if !is_confirmed && segment.bad().containing(from).is_some() {
-                    let range = BadRange { from, next_good: found.header.next_offset() };
+                if checks.listed.compare(&found.header).map_err(failed)? == ChecksumMatch::Unlisted
+                    && !self.is_unlisted_intact(&found.header, &buffer, find)?
+                {
+                    let range = BadRange { from: damage.from, next_good: walk.expected() };
                     self.keep_damaged(range, found.position..walk.position()).map_err(failed)?;
                     continue;
                 }
@@ -346,9 +344,9 @@ impl SegmentCopy<'_> {
         Ok(thinned)
     }
 
-    /// Returns whether another replica confirms a batch that the checksum list lacks. Fails if it
-    /// has other records there: the state of the producers may then contain a foreign batch, too.
-    fn compare_unlisted(
+    /// Judges a batch that the checksum list lacks. Fails if another replica has other records in
+    /// its place: the state of the producers may then contain a foreign batch, too.
+    fn is_unlisted_intact(
         &mut self,
         ours: &BatchHeader,
         bytes: &[u8],
@@ -361,13 +359,14 @@ impl SegmentCopy<'_> {
             self.compared_end = self.theirs.end().unwrap_or(self.end_offset);
         }
         let ours = Batch::decode(&Bytes::copy_from_slice(bytes)).ok();
-        match ours.and_then(|ours| self.theirs.compare(&ours)) {
-            Some((_, true)) => Ok(true),
-            Some((_, false)) => {
-                Err(RepairError::Diverged { at, reason: "they have other records" })
-            }
-            None => Ok(false),
-        }
+        let reason = match ours.and_then(|ours| self.theirs.compare(&ours)) {
+            Some((_, true)) => return Ok(true),
+            Some((_, false)) => "they have other records",
+            None if self.segment.bad().containing(at).is_none() => return Ok(true),
+            None if self.theirs.covers(at) => "they have none of the records of the damaged batch",
+            None => return Ok(false),
+        };
+        Err(RepairError::Diverged { at, reason })
     }
 
     /// Writes the batches of other replicas instead of the damaged `bytes`, which had the offsets
@@ -508,7 +507,10 @@ impl SegmentCopy<'_> {
     /// Keeps the entries of the checksum list for a range that stays damaged, so that foreign bytes
     /// in it never count.
     fn note_missing(&mut self, range: BadRange) -> io::Result<()> {
-        self.missing.push(range);
+        match self.missing.last_mut() {
+            Some(last) if last.next_good == range.from => last.next_good = range.next_good,
+            _ => self.missing.push(range),
+        }
         let mut at = range.from;
         while at < range.next_good
             && let Some(listed) = self.listed.entry_at(at)?

@@ -59,6 +59,11 @@ impl TheirBatches {
         self.0.last().map(|batch| batch.header.next_offset())
     }
 
+    /// Whether one of the batches spans this offset, with or without a record at it.
+    pub(crate) fn covers(&self, offset: Offset) -> bool {
+        self.0.iter().any(|it| (it.header.base_offset..it.header.next_offset()).contains(&offset))
+    }
+
     /// Their first batch that can be compared with `ours`, and whether it has the same records.
     pub(crate) fn compare(&self, ours: &Batch) -> Option<(&Batch, bool)> {
         let first =

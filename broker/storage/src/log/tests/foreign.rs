@@ -2,6 +2,8 @@
 
 use std::cell::RefCell;
 
+use thalweg_protocol::erasure::{BatchThinner, ErasedOffsets, ErasedRange};
+
 use super::repair::{range, repair_from, repair_with};
 use super::*;
 
@@ -158,20 +160,29 @@ fn repair_compares_unlisted_batches_with_the_other_log() {
     assert!(matches!(repaired, Err(RepairError::Diverged { at, .. }) if at == offset(0)));
 }
 
-/// A log without a checksum list, whose batch 5 two other replicas have outvoted.
+/// A log without a checksum list, whose batches 5 and 6 two other replicas have outvoted.
 fn outvoted() -> Fixture {
     let mut it = without_list(own());
     let foreign = content(&written(2, 100), FileKind::Log);
     let batch_bytes = foreign.len() / usize::try_from(BATCHES).unwrap();
-    overwrite(&it, FileKind::Log, 5 * batch_bytes, foreign.chunks(batch_bytes).nth(5).unwrap());
+    overwrite(&it, FileKind::Log, 5 * batch_bytes, &foreign[5 * batch_bytes..7 * batch_bytes]);
     it.reopen(BATCHES);
     let other = own();
     let ask = |from: Offset| {
         let records = vec![other.read(from.get()).unwrap(); 2];
         OtherReplicas { records, is_incomplete: false }
     };
-    assert_eq!(it.reader().scrub_with(None, u64::MAX, &ask).unwrap().found, [range(5, 6)]);
+    assert_eq!(it.reader().scrub_with(None, u64::MAX, &ask).unwrap().found, [range(5, 7)]);
     it
+}
+
+fn erased(start: i64, end: i64) -> ErasedOffsets {
+    ErasedOffsets::from_iter([ErasedRange {
+        start: offset(start),
+        end: offset(end),
+        leader_epoch: LeaderEpoch::FIRST,
+        includes_earlier_epochs: false,
+    }])
 }
 
 /// The other replicas do not answer while the leader changes, and an erasure does not ask them.
@@ -183,27 +194,45 @@ fn outvoted_batch_stays_damaged_in_a_copy_without_a_witness() {
             let end = content(it, FileKind::Log).len();
             it.disk.flip_bit(&it.path(0, FileKind::Log), end - 10, 0).unwrap();
             let last = own().read(BATCHES - 1).ok();
-            let mut only_last = |it: BadRange| last.clone().filter(|_| it.from > offset(5));
+            let mut only_last = |it: BadRange| last.clone().filter(|_| it.from > offset(6));
             assert_eq!(repair_with(it, &mut only_last).unwrap(), 1);
         },
         |it| {
+            let erased = Arc::new(erased(3, 9));
             let reader = it.reader();
+            reader.set_erased(Some(Arc::clone(&erased)));
             let log = RefCell::new(it.log());
             let with_log = |with: &mut dyn FnMut(&mut Log)| {
                 with(&mut log.borrow_mut());
                 true
             };
-            erase(&reader, &with_log, offset(0), &mut |_| true).unwrap();
+            assert_eq!(erase(&reader, &with_log, offset(0), &mut |_| true).unwrap(), 4);
+            let rest = reader.find_unerased(&erased, offset(0), &mut |_| true).unwrap();
+            assert_eq!(rest, Some(Unerased::Damage(range(5, 7))), "it waits for the repair");
         },
     ];
     for (number, copy) in copies.into_iter().enumerate() {
         let mut it = outvoted();
         copy(&mut it);
-        assert_eq!(it.reader().bad_ranges(), [range(5, 6)], "copy {number}");
-        assert_eq!(wrong_and_damaged(&it, &own()), (0, 1), "copy {number}");
+        assert_eq!(it.reader().bad_ranges(), [range(5, 7)], "copy {number}");
+        assert!(matches!(it.read(6), Err(ReadError::Corrupt { .. })), "copy {number}");
         let repaired = repair_from(&mut it, &own());
         assert!(matches!(repaired, Err(RepairError::Diverged { .. })), "copy {number}");
     }
+}
+
+/// Without a common record, the other replica can never confirm the batch.
+#[test]
+fn outvoted_batch_needs_a_new_copy_once_the_others_have_thinned_it() {
+    let mut it = outvoted();
+    let other = own();
+    let mut find = |range: BadRange| {
+        let batch = Batch::decode(&other.read(range.from.get()).ok()?).unwrap();
+        let thinned = BatchThinner::default().thin(&batch, &erased(5, 7)).unwrap();
+        Some(thinned.unwrap_or(batch).bytes().clone())
+    };
+    let repaired = repair_with(&mut it, &mut find);
+    assert!(matches!(repaired, Err(RepairError::Diverged { at, .. }) if at == offset(5)));
 }
 
 #[test]
