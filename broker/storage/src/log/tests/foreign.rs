@@ -223,7 +223,7 @@ fn outvoted_batch_stays_damaged_in_a_copy_without_a_witness() {
 
 /// Without a common record, the other replica can never confirm the batch.
 #[test]
-fn outvoted_batch_needs_a_new_copy_once_the_others_have_thinned_it() {
+fn outvoted_batch_needs_a_new_copy_after_a_thinning() {
     let mut it = outvoted();
     let other = own();
     let mut find = |range: BadRange| {
